@@ -181,7 +181,8 @@ func TestLeadersChange(t *testing.T) {
 			responses++
 			response := kmsg.NewPtrDescribeQuorumResponse()
 			p := kmsg.NewDescribeQuorumResponseTopicPartition()
-			if p.LeaderID = 7; responses == 1 {
+			p.LeaderID = 7
+			if responses == 1 {
 				p.ErrorCode, p.ErrorMessage = kerr.NotLeaderForPartition.Code, kmsg.StringPtr("there is no leader")
 			}
 			response.Topics = []kmsg.DescribeQuorumResponseTopic{

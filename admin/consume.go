@@ -134,7 +134,8 @@ func (c *consumer) run(ctx context.Context) error {
 func (c *consumer) assign(ctx context.Context, assigned []partitionID) {
 	wanted := map[partitionID]bool{}
 	for _, p := range assigned {
-		if wanted[p] = true; c.readers[p] != nil {
+		wanted[p] = true
+		if c.readers[p] != nil {
 			continue
 		}
 		ctx, cancel := context.WithCancel(ctx)
@@ -214,7 +215,8 @@ func (c *consumer) read(ctx context.Context, p partitionID) error {
 		if err != nil {
 			return err
 		}
-		if pos.at = next; last {
+		pos.at = next
+		if last {
 			return errConsumed
 		}
 	}
@@ -243,7 +245,8 @@ func (c *consumer) seek(ctx context.Context, cl *client.Client, q client.Queue, 
 	if err != nil {
 		return err
 	}
-	if pos.at = min(max(at, first), end); c.AtEnd {
+	pos.at = min(max(at, first), end)
+	if c.AtEnd {
 		pos.end = min(pos.end, end)
 	}
 	if c.EndOffset != nil {
@@ -289,7 +292,8 @@ func (c *consumer) deliverPage(
 	}); i >= 0 {
 		pos.end, messages = min(pos.end, messages[i].Offset), messages[:i]
 	}
-	if next = min(page.Next, max(pos.end, pos.at)); len(messages) == 0 {
+	next = min(page.Next, max(pos.end, pos.at))
+	if len(messages) == 0 {
 		return next, false, nil
 	}
 	c.mu.Lock()

@@ -63,7 +63,8 @@ func delayedAt(
 		}
 		all.Pending = page.Pending
 		all.Delayed = append(all.Delayed, page.Delayed...)
-		if next = page.Next; next == "" {
+		next = page.Next
+		if next == "" {
 			break
 		}
 	}

@@ -85,7 +85,8 @@ func eachPrepared(
 				return nil
 			}
 		}
-		if next = page.Next; next == "" {
+		next = page.Next
+		if next == "" {
 			return nil
 		}
 	}

@@ -107,7 +107,8 @@ type Trace struct {
 func ShowTraces(traces []client.Trace) []Trace {
 	out := make([]Trace, len(traces))
 	for i, s := range traces {
-		if out[i].Trace = s; s.Message != nil {
+		out[i].Trace = s
+		if s.Message != nil {
 			out[i].Message = new(Show(*s.Message))
 		}
 	}

@@ -132,9 +132,10 @@ func (s *scan) open(ctx context.Context, topic string) error {
 		return err
 	}
 	if s.Partition != nil {
-		if queues = slices.DeleteFunc(queues, func(q client.Queue) bool {
+		queues = slices.DeleteFunc(queues, func(q client.Queue) bool {
 			return q.Partition != *s.Partition
-		}); len(queues) == 0 {
+		})
+		if len(queues) == 0 {
 			return notFound("partition %d of topic %q does not exist or has no leader", *s.Partition, topic)
 		}
 	}
@@ -152,7 +153,8 @@ func (s *scan) seek(ctx context.Context, p *partitionScan) (err error) {
 	if p.first, p.end, err = s.client.Bounds(ctx, p.queue); err != nil {
 		return err
 	}
-	if p.at, p.stop = p.first, p.end; s.Backward {
+	p.at, p.stop = p.first, p.end
+	if s.Backward {
 		p.at, p.stop = p.end, p.first
 	}
 	if from, ok := s.From[p.queue.Partition]; ok {
@@ -207,7 +209,8 @@ func (s *scan) advance(ctx context.Context, p *partitionScan) error {
 		}
 		page, err := s.client.Pull(ctx, p.queue, o)
 		if progressed && errors.Is(err, client.ErrThrottled) {
-			if s.page.Exhausted = true; s.Backward {
+			s.page.Exhausted = true
+			if s.Backward {
 				return nil
 			}
 			break
@@ -221,7 +224,8 @@ func (s *scan) advance(ctx context.Context, p *partitionScan) error {
 			}
 		}
 		if page.Next <= at { // an open transaction blocks the remaining records
-			if to, p.end = at, at; !s.Backward {
+			to, p.end = at, at
+			if !s.Backward {
 				p.stop = at
 			}
 			break
@@ -230,14 +234,16 @@ func (s *scan) advance(ctx context.Context, p *partitionScan) error {
 	}
 	switch {
 	case at < to:
-		if p.step = max((to-from)/4, 1); s.Backward {
+		p.step = max((to-from)/4, 1)
+		if s.Backward {
 			return s.advance(ctx, p)
 		}
 		to = at
 	case size < stepBytes/2 && len(got) < stepMessages/2 && (!s.brokerFilters() || p.step < filteredStep):
 		p.step *= 2
 	}
-	if s.page.Bytes += int64(size); s.brokerFilters() {
+	s.page.Bytes += int64(size)
+	if s.brokerFilters() {
 		s.page.Records += to - from
 	} else {
 		s.page.Records += int64(len(got)) // compaction gaps do not count

@@ -103,7 +103,8 @@ func (r *TopicRoute) partitions() []partitionID {
 	queues := r.Queues()
 	all, seen := make([]partitionID, len(queues)), map[int32]bool{}
 	for i, q := range queues {
-		if all[i].number = q.Partition; seen[q.Partition] {
+		all[i].number = q.Partition
+		if seen[q.Partition] {
 			all[i].broker = q.Broker
 		}
 		seen[q.Partition] = true
@@ -157,7 +158,8 @@ func (r *TopicRoute) refresh(ctx context.Context) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.client = c; len(queues) > 0 {
+	r.client = c
+	if len(queues) > 0 {
 		r.queues = queues
 	}
 }

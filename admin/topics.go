@@ -237,7 +237,8 @@ func (c *Client) addSizes(ctx context.Context, topics ...Topic) {
 				for _, reported := range t.Partitions {
 					if p := leaders[replica{t.Topic, reported.Partition, shard.Meta.NodeID}]; p != nil {
 						p.Bytes, p.Compaction, p.sized = reported.Size, kafka.CompactionIn(&reported.UnknownTags), true
-						if p.Tiers = kafka.TiersIn(&reported.UnknownTags); p.Tiers != nil {
+						p.Tiers = kafka.TiersIn(&reported.UnknownTags)
+						if p.Tiers != nil {
 							p.Bytes = p.Tiers.Bytes
 						}
 					}
@@ -302,7 +303,8 @@ func (c *Client) TrimTopic(ctx context.Context, name string, partitions []int32,
 	if err != nil {
 		return nil, err
 	}
-	if partitions = slices.Compact(slices.Sorted(slices.Values(partitions))); len(partitions) == 0 {
+	partitions = slices.Compact(slices.Sorted(slices.Values(partitions)))
+	if len(partitions) == 0 {
 		partitions = slices.Sorted(maps.Keys(ends))
 	}
 	for _, p := range partitions {

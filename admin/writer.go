@@ -99,7 +99,8 @@ func NewWriter(ctx context.Context, route *TopicRoute, o WriterOptions) (*Writer
 	w.space.L = &w.mu
 	for _, p := range route.partitions() {
 		l := newLane(p, queues[0].RecordBatches)
-		if w.lanes = append(w.lanes, l); p.broker == "" {
+		w.lanes = append(w.lanes, l)
+		if p.broker == "" {
 			w.byNumber[p.number] = l
 		}
 	}
@@ -109,8 +110,11 @@ func NewWriter(ctx context.Context, route *TopicRoute, o WriterOptions) (*Writer
 	at := slices.IndexFunc(queues, func(q client.Queue) bool { return isQueue(&q, o.Partition, o.Broker) })
 	if at >= 0 {
 		w.fixed = w.lanes[at]
-	} else if w.fixed = w.byNumber[o.Partition]; w.fixed == nil || o.Broker != "" {
-		return nil, notFound("topic %q has no queue %d (queue count: %d)", route.topic, o.Partition, len(w.lanes))
+	} else {
+		w.fixed = w.byNumber[o.Partition]
+		if w.fixed == nil || o.Broker != "" {
+			return nil, notFound("topic %q has no queue %d (queue count: %d)", route.topic, o.Partition, len(w.lanes))
+		}
 	}
 	return w, nil
 }
@@ -136,7 +140,8 @@ func (w *Writer) Add(in *Input) error {
 	p.index = w.added
 	w.added, w.bytes, w.pending = w.added+1, w.bytes+p.size, append(w.pending, p)
 	l := w.choose(in)
-	if l.queued = append(l.queued, p); !l.sending {
+	l.queued = append(l.queued, p)
+	if !l.sending {
 		l.sending = true
 		w.senders.Go(func() { w.drain(l) })
 	}
@@ -208,12 +213,14 @@ func (w *Writer) report() {
 	n := 0
 	for w.locations = w.locations[:0]; n < len(w.pending) && w.pending[n].queue != nil; n++ {
 		p := w.pending[n]
-		if w.bytes -= p.size; w.Stored != nil {
+		w.bytes -= p.size
+		if w.Stored != nil {
 			w.locations = append(w.locations, SentTo(*p.queue, p.offset))
 		}
 	}
 	clear(w.pending[:n])
-	if w.pending = w.pending[n:]; len(w.locations) > 0 {
+	w.pending = w.pending[n:]
+	if len(w.locations) > 0 {
 		w.Stored(w.locations)
 	}
 	w.space.Broadcast()

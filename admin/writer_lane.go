@@ -48,7 +48,8 @@ func (l *lane) next(before int) []*pendingInput {
 	}
 	for ; n < min(len(l.queued), l.limit); n++ {
 		p := l.queued[n]
-		if size += p.size; size > batchBytes || p.index >= before || p.Kafka != first.Kafka || p.Flag != first.Flag ||
+		size += p.size
+		if size > batchBytes || p.index >= before || p.Kafka != first.Kafka || p.Flag != first.Flag ||
 			sentAlone(p) {
 			break
 		}

@@ -115,7 +115,8 @@ func (b *Broker) copyShards(ctx context.Context, done []backups.OfferedLog) (cop
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if copies = append(copies, c); err != nil {
+			copies = append(copies, c)
+			if err != nil {
 				errs = append(errs, fmt.Errorf("shard %s: %w", shard.Name, err))
 			}
 		})

@@ -147,7 +147,8 @@ func TestScheduleKeepsBackupsOfCommand(t *testing.T) {
 		manual := all[len(all)-1]
 		c.delete("private")
 		bubble.Sleep(3 * testBackupRetention)
-		if all = c.listBackups(store); all[0] != manual || time.Since(all[1].Time) > 2*testBackupRetention {
+		all = c.listBackups(store)
+		if all[0] != manual || time.Since(all[1].Time) > 2*testBackupRetention {
 			c.Fatalf("backups: %v, want %s and the recent ones", all, manual.ID)
 		}
 		must.OK(c, c.verifyBackup(store, manual))

@@ -188,7 +188,8 @@ func (b *Broker) open(ctx context.Context) error {
 			})
 	}
 	b.peers = newPeers(b)
-	if b.calls = newCalls(b); b.peers != nil {
+	b.calls = newCalls(b)
+	if b.peers != nil {
 		b.peers.open(b.listener(config.Controller))
 	}
 	if b.remote, err = openRemote(b); err != nil {

@@ -168,7 +168,8 @@ func (c *rocketClient) members(group string, want string) {
 	ctx, got := testContext(c.t), ""
 	for {
 		response := c.call(remoting.NewRequest(remoting.GetConsumerListByGroup).Field("consumerGroup", group))
-		if got = string(response.Body); strings.Contains(got, want) {
+		got = string(response.Body)
+		if strings.Contains(got, want) {
 			return
 		}
 		select {

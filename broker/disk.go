@@ -136,7 +136,8 @@ func (d *diskWatch) measure() {
 	}
 	d.usageUnknown = err != nil
 	s, before := d.monitor.State(), d.logged
-	if d.logged = s.Level; s.Level > diskspace.Normal {
+	d.logged = s.Level
+	if s.Level > diskspace.Normal {
 		d.pressure.Notify()
 	}
 	if s.Level == before {

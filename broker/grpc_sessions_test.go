@@ -156,7 +156,8 @@ func (p *pushConsumer) receive(node int, wait time.Duration, attempt string) (co
 	for err == nil {
 		var r *v2.ReceiveMessageResponse
 		if r, err = stream.Recv(); r.GetStatus() != nil {
-			if code = r.GetStatus().GetCode(); code >= v2.Code_INTERNAL_ERROR {
+			code = r.GetStatus().GetCode()
+			if code >= v2.Code_INTERNAL_ERROR {
 				p.t.Errorf("%s: receive: %v", p.id, r.GetStatus())
 			}
 		} else if r.GetMessage() != nil {

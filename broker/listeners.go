@@ -142,7 +142,8 @@ func (b *Broker) wireOptions(d *boundListener, ports map[wire.Protocol]int) wire
 	case config.Registry:
 		o.Protocol = wire.HTTP
 	case config.MQTT:
-		if o.Protocol = wire.MQTT; d.WebSocket {
+		o.Protocol = wire.MQTT
+		if d.WebSocket {
 			o.Protocol = wire.MQTTWebSocket
 		}
 	case config.Controller:
@@ -272,7 +273,8 @@ func (b *Broker) serve(d *boundListener) {
 	case config.Registry:
 		handle = func(c *wire.Conn) error { return b.serveRegistry(c, &d.Listener) }
 	case config.MQTT:
-		if handle = b.fronts.mqtt.Serve; d.WebSocket {
+		handle = b.fronts.mqtt.Serve
+		if d.WebSocket {
 			handle = b.fronts.mqtt.ServeWebSocket
 		}
 	}

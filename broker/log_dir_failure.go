@@ -170,7 +170,8 @@ func (s *shards) rebuildInBackground(shard *image.Shard, replica image.Replica, 
 			if !exists || !s.keeps(shard.ID, replica.ID) {
 				return
 			}
-			if skip = max(skip-1, 0); skip > 0 {
+			skip = max(skip-1, 0)
+			if skip > 0 {
 				continue
 			}
 			err := s.renew(ctx, now, replica)

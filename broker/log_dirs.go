@@ -81,7 +81,8 @@ func (l *logDirs) lock() error {
 	failures := make([]error, len(l.all))
 	var used []string
 	for i, d := range l.all {
-		if d.lock, failures[i] = l.b.lockDirectory(d.path); failures[i] == nil {
+		d.lock, failures[i] = l.b.lockDirectory(d.path)
+		if failures[i] == nil {
 			d.manifest, failures[i] = ReadLogDirManifest(l.b.opts.FS, d.path)
 		}
 		if failures[i] != nil && (i == 0 || errors.Is(failures[i], vfs.ErrLocked)) {

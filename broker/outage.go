@@ -55,7 +55,8 @@ func (c *condition) update(reason string, after int) (raised, cleared bool) {
 		*c = condition{}
 		return false, cleared
 	}
-	if c.checks++; c.checks < after || reason == c.logged {
+	c.checks++
+	if c.checks < after || reason == c.logged {
 		return false, false
 	}
 	c.logged = reason

@@ -63,7 +63,8 @@ func sampleLoad(store *rocketcore.Store, last *loadSample, window time.Duration)
 	var all []kraft.PartitionLoad
 	for _, s := range sizes {
 		p := kraft.PartitionLoad{Topic: image.UUID(s.Queue.Topic), Partition: s.Queue.Number}
-		if p.Bytes, p.Rate = s.Local, last.rates[s.Queue]; p.Bytes+p.Rate > 0 {
+		p.Bytes, p.Rate = s.Local, last.rates[s.Queue]
+		if p.Bytes+p.Rate > 0 {
 			load.Bytes, load.Rate, all = load.Bytes+p.Bytes, load.Rate+p.Rate, append(all, p)
 		}
 	}

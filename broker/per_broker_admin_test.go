@@ -134,13 +134,15 @@ func TestPerBrokerTopicAdmin(t *testing.T) {
 		{1, setTopic("T", 1, 6), "0:3/3/6 1:1/1/6 2:2/2/4"},
 	}
 	for i, s := range steps {
-		if a.must(s.broker, s.order); a.route("T") != s.want {
+		a.must(s.broker, s.order)
+		if a.route("T") != s.want {
 			t.Errorf("step %d: the route is %q, want %q", i, a.route("T"), s.want)
 		}
 	}
 	partitions("T", 9)
 	for i, want := range []string{"1:1/1/6 2:2/2/4", "2:2/2/4", "TOPIC_NOT_EXIST"} {
-		if a.must(i, deleteTopic("T")); a.route("T") != want {
+		a.must(i, deleteTopic("T"))
+		if a.route("T") != want {
 			t.Errorf("deleted on %d brokers, the route is %q, want %q", i+1, a.route("T"), want)
 		}
 	}

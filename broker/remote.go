@@ -126,13 +126,15 @@ func tierPolicy(t image.Tiering, total *rocketcore.RetentionPolicy) (p rocketcor
 	if t.LocalMs >= 0 {
 		p.LocalAge = max(retentionTime(t.LocalMs), time.Millisecond)
 	}
-	if p.LocalBytes = max(t.LocalBytes, 0); t.LocalBytes == 0 {
+	p.LocalBytes = max(t.LocalBytes, 0)
+	if t.LocalBytes == 0 {
 		p.LocalAge = time.Millisecond
 	}
 	if t.CopyLagMs == 0 || t.CopyLagBytes == 0 {
 		return p
 	}
-	if p.CopyLag, p.CopyLagBytes = retentionTime(t.CopyLagMs), t.CopyLagBytes; t.CopyLagBytes < 0 {
+	p.CopyLag, p.CopyLagBytes = retentionTime(t.CopyLagMs), t.CopyLagBytes
+	if t.CopyLagBytes < 0 {
 		p.CopyLagBytes = cmp.Or(p.LocalBytes, total.MaxBytes)
 	}
 	if t.CopyLagMs < 0 {

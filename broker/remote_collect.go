@@ -52,14 +52,19 @@ func (r *remote) collect(ctx context.Context, clock *rocketcore.Store) {
 	}
 	for failures := 0; ; {
 		err, pause := r.sweep(ctx, c, time.UnixMilli(clock.Now())), c.Delay
-		if failures++; err == nil {
+		failures++
+		if err == nil {
 			failures = 0
-		} else if pause = min(pause, sweepRetry<<min(failures-1, 10)); failures == 1 {
-			err = nil // usually another shard has no leader yet
-		} else if ctx.Err() == nil {
-			r.b.log.Warn("sweep of the object store failed, will retry", "err", err)
+		} else {
+			pause = min(pause, sweepRetry<<min(failures-1, 10))
+			if failures == 1 {
+				err = nil // usually another shard has no leader yet
+			} else if ctx.Err() == nil {
+				r.b.log.Warn("sweep of the object store failed, will retry", "err", err)
+			}
 		}
-		if r.sweepError.Store(&err); !sleep(ctx, pause) {
+		r.sweepError.Store(&err)
+		if !sleep(ctx, pause) {
 			return
 		}
 	}

@@ -53,7 +53,8 @@ func (r *remote) checkStore(ctx context.Context, b binding) error {
 	}
 	if b.marker == "" {
 		err := r.bind(ctx, b)
-		if b = r.binding(); err != nil && b.marker == "" {
+		b = r.binding()
+		if err != nil && b.marker == "" {
 			return fmt.Errorf("%w: %w", tiering.ErrUnbound, err)
 		}
 	}

@@ -73,7 +73,8 @@ func (r *remote) report(show metrics.Show) {
 	}
 	if probed := r.probed.Load(); probed != nil {
 		up := 0.
-		if failed("probe", probed); *probed == nil {
+		failed("probe", probed)
+		if *probed == nil {
 			up = 1
 		}
 		show(remoteUp, up)

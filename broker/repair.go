@@ -142,7 +142,8 @@ func (s *shards) canRepair(err error) bool {
 func (s *shards) setRepairing(id image.ShardID, repairing bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.repairing[id] = repairing; !repairing {
+	s.repairing[id] = repairing
+	if !repairing {
 		s.again.Notify()
 	}
 }

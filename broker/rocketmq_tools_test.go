@@ -264,7 +264,8 @@ func TestGroupSettingsRemovedPerBroker(t *testing.T) {
 func TestCreateRetryAndDeadLetterTopics(t *testing.T) {
 	a := newAdmin(t, []*Broker{open(t, testOptions(vfs.NewMemory()))})
 	for _, name := range []string{"%RETRY%shop%g", "%DLQ%g"} {
-		if a.must(0, setTopic(name, 2, 6)); a.route(name) != "0:2/2/6" {
+		a.must(0, setTopic(name, 2, 6))
+		if a.route(name) != "0:2/2/6" {
 			t.Errorf("%s has the route %s", name, a.route(name))
 		}
 	}

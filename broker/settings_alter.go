@@ -68,7 +68,8 @@ func (s *settings) validateChange(on image.NodeID, change controller.ConfigChang
 		*target = map[string]string{}
 	}
 	for _, op := range change.Ops {
-		if delete(*target, op.Name); op.Op == controller.OpSet {
+		delete(*target, op.Name)
+		if op.Op == controller.OpSet {
 			(*target)[op.Name] = *op.Value
 		}
 	}

@@ -245,8 +245,9 @@ func TestEnableProfilingAtRuntime(t *testing.T) {
 			admin.must([]string{step.change}, 1)
 		}
 		w := httptest.NewRecorder()
-		if b.http.server.Handler.ServeHTTP(w,
-			httptest.NewRequest("GET", profiles+"heap?debug=1", nil)); w.Code != step.want {
+		b.http.server.Handler.ServeHTTP(w,
+			httptest.NewRequest("GET", profiles+"heap?debug=1", nil))
+		if w.Code != step.want {
 			t.Errorf("after %q: %d %.80s", step.change, w.Code, w.Body)
 		}
 	}

@@ -115,7 +115,8 @@ func newClientTLS(o *config.Options, l config.Listener, t *config.TLS, auth tls.
 	if c.minVersion, c.maxVersion, err = t.VersionRange(); err != nil {
 		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
 	}
-	if c.ciphers = t.CipherSuites(); t.Ciphers != "" && len(c.ciphers) == 0 {
+	c.ciphers = t.CipherSuites()
+	if t.Ciphers != "" && len(c.ciphers) == 0 {
 		c.minVersion = tls.VersionTLS13
 	}
 	if c.rules, err = certificates.ParsePrincipalRules(t.Principals); err != nil {

@@ -191,7 +191,8 @@ func TestVIPPortYieldsToOtherListeners(t *testing.T) {
 	for range 2 {
 		second := onPort(t, advertised["broker-0"]-vipBelow, &logtext.Text{})
 		oldClient(t, second)
-		if advertised = oldClient(t, first); len(advertised) != 3 {
+		advertised = oldClient(t, first)
+		if len(advertised) != 3 {
 			t.Errorf("the first node advertises %v", advertised)
 		}
 	}

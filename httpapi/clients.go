@@ -73,7 +73,8 @@ func groupClients(all []stats.Client) (rows []clientRow) {
 		r := &rows[index[key]]
 		r.Software, r.Hosts = append(r.Software, softwareOf(&conn)), append(r.Hosts, host)
 		r.Principals = append(r.Principals, cmp.Or(conn.Signer, conn.Principal))
-		if r.Count++; r.Count <= maxRowConnections {
+		r.Count++
+		if r.Count <= maxRowConnections {
 			r.Connections = append(r.Connections, conn)
 		}
 	}

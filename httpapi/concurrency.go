@@ -45,7 +45,8 @@ func (a *activeRequests) admit(c *route.Caller) (done func(), err error) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.total--
-		if a.byClient[k]--; a.byClient[k] == 0 {
+		a.byClient[k]--
+		if a.byClient[k] == 0 {
 			delete(a.byClient, k)
 		}
 	}, nil

@@ -46,7 +46,8 @@ func (c *call) decodeMessages(q decoding, topic string, messages []admin.Message
 	defer d.Close()
 	for i := 0; i < len(messages) && c.ctx.Err() == nil; i++ {
 		m := &messages[i]
-		if m.Decoded = d.Decode(c.ctx, &m.Message); m.Decoded != nil && q.Decode == "text" {
+		m.Decoded = d.Decode(c.ctx, &m.Message)
+		if m.Decoded != nil && q.Decode == "text" {
 			m.Decoded.Key.ToText(valueOr(maxBytes, math.MaxInt))
 			m.Decoded.Value.ToText(valueOr(maxBytes, math.MaxInt))
 		}

@@ -104,7 +104,8 @@ func exportMessages(c *call, in exportQuery) (file, error) {
 		return file{}, err
 	}
 	defer e.reportUndecodable()
-	if in.Topic = c.rocketName(in.Topic); in.ID != "" {
+	in.Topic = c.rocketName(in.Topic)
+	if in.ID != "" {
 		found, err := lookUp(c, &in.selection, defaultLimit)
 		if err != nil {
 			return file{}, err
@@ -329,7 +330,8 @@ func writeCSVCells(to *bytes.Buffer, cells []string) {
 		if i > 0 {
 			to.WriteByte(',')
 		}
-		if to.WriteByte('"'); formula.MatchString(cell) {
+		to.WriteByte('"')
+		if formula.MatchString(cell) {
 			to.WriteByte('\'')
 		}
 		to.WriteString(strings.ReplaceAll(cell, `"`, `""`))

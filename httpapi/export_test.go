@@ -105,7 +105,8 @@ func TestLargeExport(t *testing.T) {
 			t.Fatalf("line %d has partition %d, offset %d", n, r.Partition, r.Offset)
 		}
 	}
-	if must.OK(t, lines.Err()); n != count {
+	must.OK(t, lines.Err())
+	if n != count {
 		t.Errorf("exported %d of %d records", n, count)
 	}
 

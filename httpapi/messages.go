@@ -107,7 +107,8 @@ func readMessages(c *call, in messagesQuery) (out messagePage, err error) {
 	if err := in.check(); err != nil {
 		return out, err
 	}
-	if in.Topic = c.rocketName(in.Topic); in.Key+in.ID != "" {
+	in.Topic = c.rocketName(in.Topic)
+	if in.Key+in.ID != "" {
 		out, err = lookUp(c, &in.selection, in.limit())
 	} else {
 		out, err = scan(c, &in)
@@ -307,7 +308,8 @@ func trace(c *call, r *client.Client, in traceQuery) ([]messageTrace, error) {
 	}
 	traces := make([]messageTrace, len(found))
 	for i, t := range admin.ShowTraces(found) {
-		if traces[i].Trace = t; t.Message != nil {
+		traces[i].Trace = t
+		if t.Message != nil {
 			t.Message.Cut(tracedBodyBytes)
 			c.addNames(&traces[i].TopicNames, t.Message.Topic)
 		}

@@ -117,7 +117,8 @@ func TestPaging(t *testing.T) {
 				Topic: test.topic, Partition: int32(i % 4 % 3), Key: []byte(strconv.Itoa(i)),
 				Value: make([]byte, test.bytes),
 			}
-			if records = append(records, r); i%test.every == 0 {
+			records = append(records, r)
+			if i%test.every == 0 {
 				r.Headers, want = []kgo.RecordHeader{{Key: "TAGS", Value: []byte("needle")}}, append(want, i)
 			}
 		}
@@ -131,11 +132,13 @@ func TestPaging(t *testing.T) {
 					i, _ := strconv.Atoi(m.Keys)
 					got = append(got, i)
 				}
-				if at, more, exhausted = "&after="+p.Next, p.More, exhausted || p.Exhausted; from == "" {
+				at, more, exhausted = "&after="+p.Next, p.More, exhausted || p.Exhausted
+				if from == "" {
 					at = "&before=" + p.Previous
 				}
 			}
-			if slices.Sort(got); !slices.Equal(got, want) || exhausted != test.exhausts {
+			slices.Sort(got)
+			if !slices.Equal(got, want) || exhausted != test.exhausts {
 				t.Errorf("%s%s: found %v, want %v; a scan ended at its bound: %v", test.topic, from, got, want,
 					exhausted)
 			}

@@ -135,7 +135,8 @@ func (c caller) await(status int, request string, parts ...string) (a testRespon
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
 	defer cancel()
 	for range ticks.Every(ctx, 20*time.Millisecond) {
-		if a = c.send(request); a.is(status, parts) {
+		a = c.send(request)
+		if a.is(status, parts) {
 			return a
 		}
 	}

@@ -68,7 +68,8 @@ func (s *schema) shape() string {
 	if s == nil {
 		return "none"
 	}
-	switch s = s.resolved(); {
+	s = s.resolved()
+	switch {
 	case s.Items != nil:
 		return "[]" + s.Items.shape()
 	case s.Additional != nil:
@@ -78,7 +79,8 @@ func (s *schema) shape() string {
 	}
 	fields := map[string]string{}
 	for name, p := range s.Properties {
-		if fields[name] = p.shape(); !slices.Contains(s.Required, name) {
+		fields[name] = p.shape()
+		if !slices.Contains(s.Required, name) {
 			fields[name] += "?"
 		}
 	}

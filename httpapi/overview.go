@@ -70,7 +70,8 @@ func (o *overview) evaluate(quorum bool, shards []shard, reports []stats.NodeSta
 	}
 	down := map[image.NodeID]bool{}
 	for _, n := range o.Nodes {
-		if down[image.NodeID(n.ID)] = !n.Up; !n.Up {
+		down[image.NodeID(n.ID)] = !n.Up
+		if !n.Up {
 			warnings = append(warnings, problem{Code: "node_down", Node: &n.ID})
 		}
 	}
@@ -105,7 +106,8 @@ func (o *overview) evaluate(quorum bool, shards []shard, reports []stats.NodeSta
 			warnings = append(warnings, problem{Code: "disk_nearly_full", Node: &n.ID})
 		}
 	}
-	switch o.Problems = array(append(critical, warnings...)); {
+	o.Problems = array(append(critical, warnings...))
+	switch {
 	case len(critical) > 0:
 		o.Health = "critical"
 	case len(warnings) > 0:

@@ -75,7 +75,8 @@ func parse(text string, field reflect.Value, maxTag string) (err error) {
 	}
 	switch to := field.Addr().Interface().(type) {
 	case *string:
-		if *to = text; !utf8.ValidString(text) {
+		*to = text
+		if !utf8.ValidString(text) {
 			return errors.New("valid UTF-8")
 		}
 	case *bool:

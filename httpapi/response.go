@@ -104,7 +104,8 @@ func respond(w http.ResponseWriter, out any, err error) (status int) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	h := w.Header()
 	setHeaders(h)
-	if status = http.StatusOK; err != nil {
+	status = http.StatusOK
+	if err != nil {
 		e := errorOf(err)
 		status, out = e.status, e
 	}

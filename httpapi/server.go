@@ -122,7 +122,8 @@ func (c *call) serve(route endpoint) (out any, err error) {
 	if c.caller, err = c.node.Admit(c.r); err != nil {
 		return nil, err
 	}
-	if c.resumeSession(); c.mustLogIn() && !route.public {
+	c.resumeSession()
+	if c.mustLogIn() && !route.public {
 		return nil, fail(http.StatusUnauthorized, "login_required",
 			"authentication required: use a user name and password, a token or a certificate")
 	}

@@ -41,7 +41,8 @@ func (s *sessions) add(l broker.Login) (secret string) {
 	defer s.mu.Unlock()
 	secret = rand.Text()
 	own, _ := s.byUser.Get(l.Principal)
-	if own = append(own, secret); len(own) > maxUserSessions {
+	own = append(own, secret)
+	if len(own) > maxUserSessions {
 		s.logins.Remove(own[0])
 		own = own[1:]
 	}

@@ -68,7 +68,8 @@ func listTopics(c *call, in topicsQuery) (page[topicRow], error) {
 		}
 		t, _ := img.Topic(row.Name)
 		s := t.Settings(c.node.TopicDefaults())
-		if row.RetentionMs, row.Compacted, row.MessageType = s.RetentionMs, s.Compact, s.MessageType; s.KeepAll {
+		row.RetentionMs, row.Compacted, row.MessageType = s.RetentionMs, s.Compact, s.MessageType
+		if s.KeepAll {
 			row.RetentionMs = -1
 		}
 	}

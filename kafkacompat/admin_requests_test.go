@@ -244,7 +244,8 @@ func TestDescribeLogDirs(t *testing.T) {
 		{Topic: "orders", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 1, Offset: 1}}},
 	}
 	roundTrip(t, c, req, 2, kmsg.NewPtrDeleteRecordsResponse())
-	if _, sizes = dirs(4); sizes["orders"][1] != before/2 {
+	_, sizes = dirs(4)
+	if sizes["orders"][1] != before/2 {
 		t.Errorf("after one record of two was deleted: %d, before %d", sizes["orders"][1], before)
 	}
 }

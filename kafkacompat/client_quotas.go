@@ -61,7 +61,8 @@ func (f *Front) describeClientQuotas(r *kafka.Request) kafka.Reply {
 				continue
 			}
 			entity := kmsg.NewDescribeClientQuotasResponseEntryEntity()
-			if entity.Type = kind; n != image.DefaultQuota {
+			entity.Type = kind
+			if n != image.DefaultQuota {
 				name, _ := n.Name()
 				entity.Name = &name
 			}
@@ -148,7 +149,8 @@ func (f *Front) alterQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequ
 		if err == nil {
 			err = change.Check()
 		}
-		if errs[i] = err; err == nil {
+		errs[i] = err
+		if err == nil {
 			cmd.Changes, indexes = append(cmd.Changes, change), append(indexes, i)
 		}
 	}

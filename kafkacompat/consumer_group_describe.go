@@ -96,7 +96,8 @@ func assignmentOf(queues []message.Queue, img *image.Image) kmsg.Assignment {
 	for i, q := range queues {
 		if i == 0 || q.Topic != queues[i-1].Topic {
 			name := ""
-			if name, known = kafkaTopic(img, q.Topic); known {
+			name, known = kafkaTopic(img, q.Topic)
+			if known {
 				a.TopicPartitions = append(a.TopicPartitions,
 					kmsg.AssignmentTopicPartition{TopicID: q.Topic, Topic: name})
 			}

@@ -58,7 +58,8 @@ func (f *Front) createPartitions(r *kafka.Request) kafka.Reply {
 		if len(indexes) > 0 {
 			result, err := controller.Propose(ctx, f.svc, cmd)
 			for n, i := range indexes {
-				if setResult(i, err); err == nil {
+				setResult(i, err)
+				if err == nil {
 					setResult(i, result.Topics[n].Err)
 				}
 			}

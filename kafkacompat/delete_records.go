@@ -88,7 +88,8 @@ func (t *trims) run(ctx context.Context, store *rocketcore.Store) {
 }
 
 func setTrimResult(out *kmsg.DeleteRecordsResponseTopicPartition, t rocketcore.TrimResult) {
-	if out.ErrorCode = codeOf(t.Err); t.Err != nil {
+	out.ErrorCode = codeOf(t.Err)
+	if t.Err != nil {
 		out.LowWatermark = -1
 		return
 	}

@@ -33,7 +33,8 @@ func (f *Front) describeLogDirs(r *kafka.Request) kafka.Reply {
 	resp, requested := kmsg.NewPtrDescribeLogDirsResponse(), f.requestedPartitions(img, req)
 	for _, d := range f.node.LogDirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
-		if dir.Dir, dir.UsableBytes, dir.TotalBytes = d.Path, d.Free, d.Total; d.Offline {
+		dir.Dir, dir.UsableBytes, dir.TotalBytes = d.Path, d.Free, d.Total
+		if d.Offline {
 			dir.ErrorCode = storageError
 		}
 		if req.Topics == nil {

@@ -37,7 +37,8 @@ func (f *Front) describeTopicPartitions(_ context.Context, r *kafka.Request) (ka
 	from := int32(0)
 	if req.Cursor != nil {
 		at, found := slices.BinarySearch(names, req.Cursor.Topic)
-		if names = names[at:]; found {
+		names = names[at:]
+		if found {
 			from = req.Cursor.Partition
 		}
 	}

@@ -68,7 +68,8 @@ func TestRepeatedOffsetsAreRemoved(t *testing.T) {
 	distinctOffsets(req)
 	var got [][]int32
 	for _, g := range req.Groups {
-		if got = append(got, nil); g.Topics != nil {
+		got = append(got, nil)
+		if g.Topics != nil {
 			got[len(got)-1] = g.Topics[0].Partitions
 		}
 	}

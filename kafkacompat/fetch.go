@@ -351,7 +351,8 @@ func (x *fetch) readPartition(
 	if x.version < batchesSince {
 		read, err = x.convert(ctx, p, got.Batches, limit)
 		next := got.Next
-		if got.Release(); read == 0 && err == nil && first && p.bytes > 0 {
+		got.Release()
+		if read == 0 && err == nil && first && p.bytes > 0 {
 			read, err = x.convertNext(ctx, p, next, limit)
 		}
 	} else {

@@ -111,7 +111,8 @@ func TestReadAheadDoesNotChangeResponse(t *testing.T) {
 
 func TestReadAheadIsBounded(t *testing.T) {
 	b := newBacklog(t, setup{Options: Options{FetchMemoryBytes: 16 << 20, MaxFetchBytes: 16 << 20}}, time.Hour)
-	if b.fetch(t, 5, 1<<20); b.waiting() != 0 {
+	b.fetch(t, 5, 1<<20)
+	if b.waiting() != 0 {
 		t.Error("the last two batches are read ahead, before a third may have come")
 	}
 	for _, from := range []int64{0, 1, 2} {

@@ -145,7 +145,8 @@ func (c *candidates) add(me *fetcher, topic string) {
 			c.groups = append(c.groups, m.Group)
 		}
 	}
-	if c.complete = c.complete || len(me.missing) == 0; c.complete && len(c.groups) == 0 {
+	c.complete = c.complete || len(me.missing) == 0
+	if c.complete && len(c.groups) == 0 {
 		c.groups = []string{me.clientID}
 	}
 }

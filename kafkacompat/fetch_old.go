@@ -35,7 +35,8 @@ func (x *fetch) convertNext(ctx context.Context, p *fetchPartition, next message
 		p.records, p.bytes = count(got.Batches)
 		read, err := x.convert(ctx, p, got.Batches, limit)
 		skipped, next = skipped+p.bytes, got.Next
-		if got.Release(); read > 0 || err != nil || p.bytes == 0 {
+		got.Release()
+		if read > 0 || err != nil || p.bytes == 0 {
 			return read, err
 		}
 	}

@@ -42,7 +42,8 @@ func (x *fetch) run(ctx context.Context, draining <-chan struct{}) error {
 		x.budget.Settle(0)
 		began := time.Now()
 		again = x.await(ctx, missing, left, draining)
-		if x.waited += time.Since(began); ctx.Err() == nil {
+		x.waited += time.Since(began)
+		if ctx.Err() == nil {
 			x.pass(ctx)
 		}
 	}
@@ -91,10 +92,12 @@ func (x *fetch) await(ctx context.Context, bytes int, timeout time.Duration, dra
 
 // waitFor sets the offset from which records count as new: the end of the range that was readable in the first pass.
 func (p *fetchPartition) waitFor(i rocketcore.Isolation) {
-	if p.watched, p.gained = false, 0; p.partition.groups != nil { // for __consumer_offsets, the read has set seen
+	p.watched, p.gained = false, 0
+	if p.partition.groups != nil { // for __consumer_offsets, the read has set seen
 		return
 	}
-	if p.seen = max(p.end, p.from); i == rocketcore.ReadCommitted {
+	p.seen = max(p.end, p.from)
+	if i == rocketcore.ReadCommitted {
 		p.seen = max(p.stable, p.from)
 	}
 }
@@ -106,7 +109,8 @@ func (x *fetch) watch() {
 		if p.err != nil || p.watched && !p.watch.Notified() {
 			continue
 		}
-		if p.watched = true; p.partition.groups != nil {
+		p.watched = true
+		if p.partition.groups != nil {
 			p.partition.store.WatchGroups(&p.watch, x.notify, int64(p.seen))
 		} else {
 			p.partition.store.Watch(&p.watch, x.notify, p.partition.queue, p.seen, x.isolation)

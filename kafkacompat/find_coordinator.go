@@ -76,7 +76,8 @@ func findCoordinatorOf(
 	case kind == groupCoordinator:
 	case kind == shareCoordinator && req.Version >= shareCoordinatorSince:
 		id, number, ok := parseShareKey(key)
-		if keyType = "share partition"; !ok {
+		keyType = "share partition"
+		if !ok {
 			return 0, image.Listener{}, faultf(invalidRequest, "share partition %.100q is not GROUP:TOPIC_ID:PARTITION",
 				key)
 		}
@@ -86,7 +87,8 @@ func findCoordinatorOf(
 			}
 		}
 	case kind == transactionCoordinator:
-		if keyType = "transactional id"; !controller.Transactions(img) {
+		keyType = "transactional id"
+		if !controller.Transactions(img) {
 			return 0, image.Listener{}, faultf(unsupportedVersion, "%s (transactional id %.100q)", noTransactionsYet,
 				key)
 		}

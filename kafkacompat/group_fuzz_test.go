@@ -47,7 +47,8 @@ func (f *groupFiller) plausible(request kmsg.Request) {
 	}
 	switch r := request.(type) {
 	case *kmsg.JoinGroupRequest:
-		if member(&r.MemberID); f.rng.IntN(3) == 0 {
+		member(&r.MemberID)
+		if f.rng.IntN(3) == 0 {
 			r.MemberID = ""
 		}
 		r.Group, r.ProtocolType, r.SessionTimeoutMillis = "g", "consumer", 1+f.rng.Int32N(25)

@@ -110,7 +110,8 @@ func omitMemberTopics(a *accessChecker, resp *kmsg.DescribeGroupsResponse) {
 				continue
 			}
 			subscribed.UserData, assigned.UserData = nil, nil
-			if m.ProtocolMetadata = subscribed.AppendTo(nil); len(m.MemberAssignment) > 0 {
+			m.ProtocolMetadata = subscribed.AppendTo(nil)
+			if len(m.MemberAssignment) > 0 {
 				m.MemberAssignment = assigned.AppendTo(nil)
 			}
 		}

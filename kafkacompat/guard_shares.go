@@ -27,7 +27,8 @@ func (a *accessChecker) authorizeShareTopic(img *image.Image, id image.UUID) (*i
 		return topic, err
 	}
 	name := route.Resource{Topic: topic}.Canonical()
-	if a.img = img; !a.authorize(image.Read, image.TopicResource, name) {
+	a.img = img
+	if !a.authorize(image.Read, image.TopicResource, name) {
 		return nil, faultf(topicAuthorizationFailed, "topic id %s: %s", image.FormatUUID(id), notAllowed)
 	}
 	return topic, nil

@@ -283,7 +283,8 @@ func TestPartialAuthorization(t *testing.T) {
 			t.Errorf("%s: operations %b", deref(topic.Topic), topic.AuthorizedOperations)
 		}
 	}
-	if slices.Sort(names); !slices.Equal(names, []string{"orders", "retry.billing"}) || all.AuthorizedOperations != 0 {
+	slices.Sort(names)
+	if !slices.Equal(names, []string{"orders", "retry.billing"}) || all.AuthorizedOperations != 0 {
 		t.Errorf("alice sees %v, and may do %b", names, all.AuthorizedOperations)
 	}
 
@@ -359,7 +360,8 @@ func TestRegexMatchesOnlyAuthorizedTopics(t *testing.T) {
 	}
 	for i, topic := range []string{"orders-eu", "orders-us"} {
 		n.node.allow("ANONYMOUS Read Topic " + topic)
-		if r = beat(t, c, consumerHeartbeat("a", r.MemberEpoch, nil)); r.Assignment == nil ||
+		r = beat(t, c, consumerHeartbeat("a", r.MemberEpoch, nil))
+		if r.Assignment == nil ||
 			len(r.Assignment.Topics) != i+1 {
 			t.Fatalf("with a rule about %s: %+v", topic, r)
 		}

@@ -62,7 +62,8 @@ func (f *Front) queuesToDelete(
 	out.Partitions = make([]kmsg.OffsetDeleteResponseTopicPartition, len(requested.Partitions))
 	for i, p := range requested.Partitions {
 		out.Partitions[i].Partition = p.Partition
-		if out.Partitions[i].ErrorCode = partitionCode(topic, err, p.Partition); out.Partitions[i].ErrorCode == none {
+		out.Partitions[i].ErrorCode = partitionCode(topic, err, p.Partition)
+		if out.Partitions[i].ErrorCode == none {
 			queues = append(queues, message.Queue{Topic: topic.ID, Number: p.Partition})
 		}
 	}

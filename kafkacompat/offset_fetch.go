@@ -123,7 +123,8 @@ type offsetLookup struct {
 // unstable returns a group's partitions with a pending transactional commit. It collects them once per request, which
 // can repeat the group.
 func (x *offsetLookup) unstable(host *group.Host, name string) (queues map[message.Queue]bool, err error) {
-	if queues = x.pending[name]; queues != nil {
+	queues = x.pending[name]
+	if queues != nil {
 		return queues, nil
 	}
 	if queues, err = host.Unstable(name); queues != nil {

@@ -159,7 +159,8 @@ func (x *fetch) readGroups(ctx context.Context, p *fetchPartition) error {
 		x.unreserve(limit)
 		return nil
 	}
-	if p.records, p.bytes = len(records), size; x.version < batchesSince {
+	p.records, p.bytes = len(records), size
+	if x.version < batchesSince {
 		p.messageSets = x.messageSet(records, batches)
 		size = len(p.messageSets)
 	} else {

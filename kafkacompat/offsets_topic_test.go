@@ -142,7 +142,8 @@ func TestMonitorsReadGroups(t *testing.T) {
 	for late := watchGroups(t, n); newest["new orders/0"] == ""; {
 		for _, shown := range late.next(1) {
 			key, value, _ := strings.Cut(shown, "=")
-			if newest[key] = value; strings.HasSuffix(key, " is gone") {
+			newest[key] = value
+			if strings.HasSuffix(key, " is gone") {
 				delete(newest, key)
 				delete(newest, strings.TrimSuffix(key, " is gone"))
 			}

@@ -112,7 +112,8 @@ func (f *Front) alterUsers(
 ) (users []string, outcomes map[string]error) {
 	counts, changes := map[string]int{}, make([]controller.CredentialChange, 0, len(req.Deletions)+len(req.Upsertions))
 	add := func(c controller.CredentialChange) {
-		if counts[c.User]++; counts[c.User] == 1 {
+		counts[c.User]++
+		if counts[c.User] == 1 {
 			users = append(users, c.User)
 		}
 		changes = append(changes, c)

@@ -71,7 +71,8 @@ func (x *shareFetch) Finish() bool {
 		}
 		x.finish(p)
 	}
-	if x.unreserve(); x.records == 0 {
+	x.unreserve()
+	if x.records == 0 {
 		x.budget.Settle(0)
 	}
 	return x.records > 0 || x.failed()
@@ -133,7 +134,8 @@ func (x *shareFetch) Acquisition(i int) (rocketcore.Acquisition, bool) {
 		if only || last && x.records > before {
 			return rocketcore.Full
 		}
-		if only = last; found.BaseOffset != p.last {
+		only = last
+		if found.BaseOffset != p.last {
 			if x.bytes > 0 && x.bytes+len(found.Batch) > int(x.reserved) || !x.budget.Take(len(found.Batch)) {
 				return rocketcore.Full
 			}

@@ -190,7 +190,8 @@ func (x *shareFetch) response() *kmsg.ShareFetchResponse {
 			continue
 		}
 		out := entryFor(p.queue)
-		if out.ErrorCode, out.ErrorMessage = readCode(p.err), errorMessage(p.err); p.err != nil {
+		out.ErrorCode, out.ErrorMessage = readCode(p.err), errorMessage(p.err)
+		if p.err != nil {
 			if out.ErrorCode == notLeaderOrFollower {
 				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = hints.of(&p.partition)
 			}

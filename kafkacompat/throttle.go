@@ -37,7 +37,8 @@ func (f *Front) throttle(handle kafka.Handler) kafka.Handler {
 		}
 		rejectsSince, mutates := quotaErrorSince[kmsg.Key(r.Key)]
 		// Metadata reports a topic that was not auto-created as unknown, and the client asks again.
-		if meter.RejectMutations = r.Version >= rejectsSince; !meter.RejectMutations {
+		meter.RejectMutations = r.Version >= rejectsSince
+		if !meter.RejectMutations {
 			debt = max(debt, meter.Debt(controller.MutationRate))
 		}
 		r.Hold(debt)

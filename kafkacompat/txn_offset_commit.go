@@ -32,7 +32,8 @@ func (f *Front) txnOffsetCommit(r *kafka.Request) kafka.Reply {
 // plainCommit converts the request to an OffsetCommit request of the equivalent version.
 func plainCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	out := kmsg.NewPtrOffsetCommitRequest()
-	if out.Version = 5; req.Version >= 2 {
+	out.Version = 5
+	if req.Version >= 2 {
 		out.Version = 8
 	}
 	if req.Version >= 6 {

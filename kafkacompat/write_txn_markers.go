@@ -83,7 +83,8 @@ func (f *Front) writeMarker(
 	for store, s := range shards {
 		errs, err := store.EndTransaction(ctx, end, s.queues)
 		for i, part := range s.out {
-			if part.ErrorCode = codeOf(err); err == nil {
+			part.ErrorCode = codeOf(err)
+			if err == nil {
 				part.ErrorCode = codeOf(errs[i])
 			}
 		}

@@ -129,7 +129,8 @@ func (n *Node) introduction() introduction {
 		Cluster: id.ClusterID, Node: id.NodeID, Directory: id.Directory, Voters: n.initial.Load().voters,
 		Founders: id.Founders,
 	}
-	if i.Bare = id.Bare; i.Cluster == "" {
+	i.Bare = id.Bare
+	if i.Cluster == "" {
 		i.Bare = n.cfg.Role == image.ControllerRole
 	}
 	return i
@@ -371,7 +372,8 @@ func (n *Node) saveMembership(c introduction, replica raftlog.ReplicaID) error {
 	id := n.Identity()
 	id.ClusterID, id.Founders, id.Bare = c.Cluster, c.Founders, c.Bare
 	if id.ClusterID == "" {
-		if id.ClusterID = cmp.Or(n.cfg.ClusterID, n.cfg.NewClusterID); id.ClusterID == "" {
+		id.ClusterID = cmp.Or(n.cfg.ClusterID, n.cfg.NewClusterID)
+		if id.ClusterID == "" {
 			id.ClusterID = image.FormatUUID(n.NewID())
 		}
 	}
@@ -379,7 +381,8 @@ func (n *Node) saveMembership(c introduction, replica raftlog.ReplicaID) error {
 		return reject(ErrOtherCluster, "node %d belongs to cluster %q, but cluster.id of node %d is %q",
 			c.Node, id.ClusterID, id.NodeID, want)
 	}
-	if id.MetadataReplica = replica; replica == 0 {
+	id.MetadataReplica = replica
+	if replica == 0 {
 		id.MetadataReplica = id.founder()
 	}
 	if err := writeIdentity(n.cfg.FS, n.cfg.Dir, id); err != nil {

@@ -98,7 +98,8 @@ func TestBootstrapUnderFaultsFormsOneCluster(t *testing.T) {
 						if n != nil {
 							_ = n.Close() // its disk is gone
 						}
-						if disk = disk.Reboot(loss); id == loser {
+						disk = disk.Reboot(loss)
+						if id == loser {
 							disk = vfs.NewFault(uint64(life))
 						}
 						<-time.After(life / 2)

@@ -19,7 +19,8 @@ func (n *Node) legacyDrain(ctx context.Context, id image.NodeID, cancel bool) er
 	for s := range n.Image().Shards() {
 		nodes := controller.Recalled(n.Image(), s, id)
 		if _, here := s.ReplicaOn(id); here && !cancel {
-			if nodes = placement.Replace(n.Image(), s.ID, []image.NodeID{id}); nodes == nil {
+			nodes = placement.Replace(n.Image(), s.ID, []image.NodeID{id})
+			if nodes == nil {
 				return fmt.Errorf("%w: no other node can take its replica of shard %q", controller.ErrNodeInUse, s.Name)
 			}
 		} else if nodes == nil || !cancel {

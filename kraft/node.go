@@ -177,7 +177,8 @@ func (n *Node) bootstrap(ctx context.Context) error {
 		}
 		shard := controller.NewShard{UID: uid, Replicas: m.To}
 		if name := n.cfg.Options.ShardName; name != "" {
-			if shard.Name = name; i > 0 {
+			shard.Name = name
+			if i > 0 {
 				shard.Name = fmt.Sprintf("%s-%d", name, i)
 			}
 		}

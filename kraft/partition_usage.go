@@ -79,7 +79,8 @@ func (all usages) loaded(c placement.Partitions) placement.Partitions {
 		others := int64(max(len(s.Partitions)-len(listed), 1))
 		for j := range s.Partitions {
 			p, known := &s.Partitions[j], false
-			if p.Load, known = listed[partition{p.Topic.ID, p.Number}]; !known {
+			p.Load, known = listed[partition{p.Topic.ID, p.Number}]
+			if !known {
 				p.Load = placement.Load{Bytes: rest.Bytes / others, Rate: rest.Rate / others}
 			}
 		}

@@ -78,10 +78,14 @@ func (n *Node) balancePartitions(ctx context.Context, img *image.Image, pacing *
 	}
 	c, measure := n.partitions(img), true
 	if pacing != nil {
-		if pacing.rounds++; c.Surplus == image.NoShard {
+		pacing.rounds++
+		if c.Surplus == image.NoShard {
 			pacing.surplusRounds = 0
-		} else if pacing.surplusRounds++; pacing.surplusRounds < loadIntervals {
-			return nil
+		} else {
+			pacing.surplusRounds++
+			if pacing.surplusRounds < loadIntervals {
+				return nil
+			}
 		}
 		measure = pacing.rounds%loadIntervals == 0
 	}
@@ -101,7 +105,8 @@ func (n *Node) balancePartitions(ctx context.Context, img *image.Image, pacing *
 
 func firstMoves(c placement.Partitions, limit int) (moves []placement.PartitionMove) {
 	for m := range placement.PlanPartitions(c) {
-		if moves = append(moves, m); len(moves) == limit {
+		moves = append(moves, m)
+		if len(moves) == limit {
 			break
 		}
 	}

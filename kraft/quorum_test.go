@@ -208,7 +208,8 @@ func (c *cluster) start(t *testing.T, ids ...image.NodeID) {
 			}
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if c.nodes[id] = n; err != nil {
+			c.nodes[id] = n
+			if err != nil {
 				t.Errorf("node %d: %v", id, err)
 			}
 		})

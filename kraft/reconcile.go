@@ -54,7 +54,8 @@ func (n *Node) applyRequiredMoves(ctx context.Context) error {
 	img := n.Image()
 	c := n.cluster(img)
 	if bare(img) {
-		if c.Nodes = n.initialBrokers(img); len(c.Nodes) == 0 {
+		c.Nodes = n.initialBrokers(img)
+		if len(c.Nodes) == 0 {
 			return nil
 		}
 		c = n.withPolicy(c)

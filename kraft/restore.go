@@ -69,7 +69,8 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 	}
 	changes := r.singleNodeRecords(m.img)
 	restored := *cluster
-	if restored.ID = r.identity.ClusterID; restored.Histories != "" {
+	restored.ID = r.identity.ClusterID
+	if restored.Histories != "" {
 		restored.BeginHistory(r.identity.Directory) // the original may still run, and must keep its objects
 		restored.Store = ""                         // the store may have been replaced since the backup
 	}

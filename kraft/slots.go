@@ -101,7 +101,8 @@ func reportSlots(img *image.Image, r *placement.Report) {
 	byNode := map[image.NodeID]int{}
 	for i := range r.Shards {
 		s := &r.Shards[i]
-		if s.Slots = byShard[s.Name]; len(s.Replicas) > 0 {
+		s.Slots = byShard[s.Name]
+		if len(s.Replicas) > 0 {
 			byNode[s.Replicas[0]] += s.Slots
 		}
 	}

@@ -104,7 +104,8 @@ func (p *accessPlan) addACLs(img *image.Image, a *source.Access) {
 	wanted := map[uint64]bool{}
 	for _, acl := range a.ACLs {
 		h := aclHash(&acl)
-		if wanted[h] = true; !img.RuleSet(acl.Pattern).Has(acl.Rule) {
+		wanted[h] = true
+		if !img.RuleSet(acl.Pattern).Has(acl.Rule) {
 			p.create, p.kept[h] = append(p.create, acl), true
 		}
 	}

@@ -47,7 +47,8 @@ func (*manager) checkTopics(_ context.Context, c *comparison) {
 	for i := range c.catalog.Topics {
 		from := &c.catalog.Topics[i]
 		t, known := c.img.MirrorTopic(from.Name)
-		switch known = known && t.Mirror == c.mirror.Name; {
+		known = known && t.Mirror == c.mirror.Name
+		switch {
 		case known && c.follows(t):
 			c.checkPartitions(t, from)
 		case known && hasEnded(t):

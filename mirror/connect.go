@@ -163,7 +163,8 @@ func tlsConfig(from *image.MirrorSource, hidden *secrets) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if config.InsecureSkipVerify = from.TLSInsecure; from.TLSAnyHost && !from.TLSInsecure {
+	config.InsecureSkipVerify = from.TLSInsecure
+	if from.TLSAnyHost && !from.TLSInsecure {
 		certificates.AcceptAnyHost(config)
 	}
 	return config, nil

@@ -81,7 +81,8 @@ func (s *Service) newCopier(img *image.Image, m *image.Mirror, shard image.Shard
 			if !exists || at.Shard.ID != shard {
 				continue
 			}
-			if c.assigned = append(c.assigned, p); job != stopping {
+			c.assigned = append(c.assigned, p)
+			if job != stopping {
 				readingHere++
 			}
 			fmt.Fprintf(&key, "%s:%d ", p.queue, job)
@@ -300,7 +301,8 @@ func (c *copier) readLane(ctx context.Context, lane source.Lane, byCursor map[*s
 		for _, p := range written {
 			check(p, p.writer.Wait(ctx))
 		}
-		if written = written[:0]; err != nil {
+		written = written[:0]
+		if err != nil {
 			for _, cursor := range slices.Clone(cursors) {
 				check(byCursor[cursor], err)
 			}
@@ -316,14 +318,16 @@ func (c *copier) readLane(ctx context.Context, lane source.Lane, byCursor map[*s
 				continue
 			}
 			n, err := p.take(ctx, chunk)
-			if check(p, err); p.writer != nil && !p.dropped {
+			check(p, err)
+			if p.writer != nil && !p.dropped {
 				written = append(written, p)
 			}
 			bytes, busy = bytes+n, busy || p.cursor.Offset < chunk.End
 		}
 		c.budget.Release(int64(size))
 		c.counters.bytes.With(c.mirror.Name).Add(float64(bytes))
-		if c.throttle.wait(ctx, bytes); bytes == 0 {
+		c.throttle.wait(ctx, bytes)
+		if bytes == 0 {
 			pause(ctx, time.Millisecond) // in case that the source does not hold an empty read
 		}
 	}

@@ -230,7 +230,8 @@ func (s *Service) checkCatalog(img *image.Image, m *image.Mirror, c *source.Cata
 	}
 	for _, cmd := range s.missingShards(img, c) {
 		var result any
-		if img, _, result = controller.Run(img, cmd, 0); isError(result) {
+		img, _, result = controller.Run(img, cmd, 0)
+		if isError(result) {
 			f.problemf("the shard for broker %q cannot be created: %v", cmd.Shard.Name, result)
 		} else {
 			f.warnf("shard %q is created, and needs a RocketMQ port of its own on each of its nodes", cmd.Shard.Name)

@@ -99,7 +99,8 @@ func TestIdleness(t *testing.T) {
 				p.Produced = &r.produced
 			}
 			var idle bool
-			if a, idle = a.next(onePartition(r.end, p), now, now); idle != r.idle {
+			a, idle = a.next(onePartition(r.end, p), now, now)
+			if idle != r.idle {
 				t.Errorf("%s: round %d is idle: %v", name, i, idle)
 			}
 		}

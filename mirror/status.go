@@ -167,7 +167,8 @@ func (s *Service) report(
 
 // addLag adds a lag to a total, which is unknown if any part is.
 func addLag(total *mirrorapi.Lag, part mirrorapi.Lag) {
-	if total.Ms = max(total.Ms, part.Ms); total.Offsets < 0 || part.Offsets < 0 {
+	total.Ms = max(total.Ms, part.Ms)
+	if total.Offsets < 0 || part.Offsets < 0 {
 		total.Offsets = -1
 	} else {
 		total.Offsets += part.Offsets
@@ -206,7 +207,8 @@ func (s *Service) reportTopic(
 		if t.Detached && m.Source.Protocol == image.ByRocketMQ {
 			lag = mirrorapi.Lag{} // its read position is deleted
 		}
-		if addLag(&r.Lag, lag); placed.Stopped {
+		addLag(&r.Lag, lag)
+		if placed.Stopped {
 			addLag(&atSwitch, lagOf(max(placed.End, placed.Start), placed.SourceEnd))
 			r.Late += max(p.Copied-max(placed.End, placed.Start), 0)
 		}

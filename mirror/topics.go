@@ -41,7 +41,8 @@ func (g *manager) followTopics(ctx context.Context, m *image.Mirror, c *source.C
 		}
 		ctx, cancel := g.WithMetadataWait(ctx)
 		_, err := controller.Propose(ctx, g.Node, cmd)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			f.problemf("%d topics cannot be created or updated: %v", len(cmd.Topics), err)
 		}
 	}

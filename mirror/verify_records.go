@@ -153,7 +153,8 @@ func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, at *records
 			out.Next.Until = placed.End // the abort markers of a failover follow
 		}
 	}
-	if out.Done = out.Next.Offset >= out.Next.Until; out.Done {
+	out.Done = out.Next.Offset >= out.Next.Until
+	if out.Done {
 		return out, nil
 	}
 	opened, err := s.open(m)
@@ -258,7 +259,8 @@ func compareChunk(chunk *source.Chunk, local recordReader, sparse bool, out *rec
 				continue
 			}
 			a, b := recordAt(there, at.Offset), recordAt(here, at.Offset)
-			if out.Difference = recordDifference(a, b, sparse); out.Difference == "" {
+			out.Difference = recordDifference(a, b, sparse)
+			if out.Difference == "" {
 				at.Offset++
 			}
 			if a != nil && b != nil {

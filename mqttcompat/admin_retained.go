@@ -51,7 +51,8 @@ func (f *Front) Retained(
 	}
 	page = slices.DeleteFunc(page, func(m report.Retained) bool { return next != "" && m.Name > next })
 	slices.SortFunc(page, func(a, b report.Retained) int { return cmp.Compare(a.Name, b.Name) })
-	if limit = pageSize(limit); len(page) > limit {
+	limit = pageSize(limit)
+	if len(page) > limit {
 		page, next = page[:limit], page[limit-1].Name
 	}
 	return report.RetainedPage{Messages: page, Next: next}, nil

@@ -48,7 +48,8 @@ func (s *session) authenticate(p *mqtt.Connect, ack *mqtt.ConnAck) (err error) {
 	required := s.conn.Listener().RequiresAuth()
 	var user string
 	var expires time.Time
-	switch s.auth.method = p.Properties.AuthMethod; {
+	s.auth.method = p.Properties.AuthMethod
+	switch {
 	case s.auth.method != "":
 		ack.Properties.AuthMethod = s.auth.method
 		user, expires, ack.Properties.AuthData, err = s.exchangeAuth(p.Properties.AuthData)

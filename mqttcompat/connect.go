@@ -101,7 +101,8 @@ func (s *session) refuse(err error) error {
 // identify sets the client id.
 func (s *session) identify(p *mqtt.Connect, ack *mqtt.ConnAck) error {
 	s.maxPacket = int(min(cmp.Or(p.Properties.MaximumPacketSize, math.MaxUint32), mqtt.MaxRemainingLength))
-	switch s.id = p.ClientID; {
+	s.id = p.ClientID
+	switch {
 	case len(s.id) > maxClientIDBytes:
 		return mqtt.Errorf(mqtt.InvalidClientID, "the client id has %d bytes, the limit is %d", len(s.id),
 			maxClientIDBytes)
@@ -187,7 +188,8 @@ func (s *session) claim(claimed *cluster.Session, clean bool) (cluster.Result, e
 			_, err := f.control.CallNode(evict, owner.Connection.Node, &controlRequest{
 				Connection: owner.Connection, Disconnect: mqtt.SessionTakenOver,
 			})
-			if cancel(); err != nil && fault.KindOf(err) != fault.NotFound {
+			cancel()
+			if err != nil && fault.KindOf(err) != fault.NotFound {
 				f.svc.Log.Debug("failed to disconnect the previous owner of an MQTT session", "err", err)
 			}
 			op.Evict = owner.Epoch

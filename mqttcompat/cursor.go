@@ -40,14 +40,16 @@ func (c *cursor) endScan() {
 
 // tryLive makes the cursor live if the feed has not begun to dispatch a record that the cursor needs.
 func (c *cursor) tryLive() bool {
-	if c.live = int64(c.next) >= c.feed.started.Load(); c.live {
+	c.live = int64(c.next) >= c.feed.started.Load()
+	if c.live {
 		c.endScan()
 	}
 	return c.live
 }
 
 func (c *cursor) release() {
-	if c.stop(); c.feed != nil {
+	c.stop()
+	if c.feed != nil {
 		c.session.front.detach(c.feed)
 		c.feed = nil
 	}

@@ -44,7 +44,8 @@ func (f *Front) attach(q cluster.Queue, topic string, end message.Offset) *feed 
 func (f *Front) detach(d *feed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if d.cursors--; d.cursors == 0 {
+	d.cursors--
+	if d.cursors == 0 {
 		d.stop()
 		delete(f.feeds, d.queue)
 	}

@@ -79,7 +79,8 @@ func (s *session) account(m *publication, sign int) {
 func (s *session) enqueue(d *outgoing) {
 	d.Position = d.publication.Position
 	s.account(d.publication, 1)
-	if s.queue = append(s.queue, d); len(s.queue) == 1 { // otherwise a write, an acknowledgement or a timer is due
+	s.queue = append(s.queue, d)
+	if len(s.queue) == 1 { // otherwise a write, an acknowledgement or a timer is due
 		s.flush()
 	}
 }
@@ -112,7 +113,8 @@ func (s *session) returnMessages() {
 // send queues a control packet. The reason string in props is omitted if the packet would be too large with it.
 func (s *session) send(p mqtt.Packet, props *mqtt.Properties) {
 	start := len(s.control)
-	if s.control = mqtt.Append(s.control, s.version, p); len(s.control)-start > s.maxPacket && props != nil {
+	s.control = mqtt.Append(s.control, s.version, p)
+	if len(s.control)-start > s.maxPacket && props != nil {
 		props.ReasonString = ""
 		s.control = mqtt.Append(s.control[:start], s.version, p)
 	}
@@ -132,7 +134,8 @@ func (s *session) fill(b []byte) (wire.Reply, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b, s.flushing = append(b, s.control...), false
-	if s.control = s.control[:0]; cap(s.control) > 256 {
+	s.control = s.control[:0]
+	if cap(s.control) > 256 {
 		s.control = nil
 	}
 	s.wakeReader()
@@ -140,7 +143,8 @@ func (s *session) fill(b []byte) (wire.Reply, error) {
 		var waiting bool
 		b, waiting = s.appendInFlight(b)
 		b = s.appendQueued(b, waiting)
-		if s.startSave(); len(b) >= fillBytes {
+		s.startSave()
+		if len(b) >= fillBytes {
 			s.flush()
 		}
 		s.resume()
@@ -154,7 +158,8 @@ func (s *session) appendInFlight(b []byte) (_ []byte, waiting bool) {
 		switch saved := d.needsSave <= s.saves.committed; {
 		case d.sent:
 		case d.Released:
-			if d.sent = saved; saved {
+			d.sent = saved
+			if saved {
 				b = mqtt.AppendAck(b, mqtt.TypePubRel, d.ID)
 			}
 		case waiting || !saved || i >= s.window || len(b) >= fillBytes:
@@ -207,7 +212,8 @@ func (s *session) appendQueued(b []byte, waiting bool) []byte {
 
 func (s *session) dequeue() {
 	d := s.queue[0]
-	if s.queue[0], s.queue = nil, s.queue[1:]; len(s.queue) == 0 {
+	s.queue[0], s.queue = nil, s.queue[1:]
+	if len(s.queue) == 0 {
 		s.queue = nil
 	}
 	if d.retained != nil {
@@ -260,7 +266,8 @@ func (s *session) packetOf(d *outgoing) mqtt.Publish {
 	p := mqtt.Publish{Topic: m.name, Payload: m.payload, QoS: d.QoS, Retain: d.Retain, Dup: d.dup, ID: d.ID}
 	if s.version == mqtt.V5 {
 		p.Properties = *m.properties
-		if p.Properties.SubscriptionIDs = d.SubIDs; m.expires != 0 {
+		p.Properties.SubscriptionIDs = d.SubIDs
+		if m.expires != 0 {
 			left := max(m.expires-s.front.nowMs()-1, 0)/1000 + 1
 			p.Properties.MessageExpiry = new(uint32(min(left, math.MaxUint32)))
 		}
@@ -288,7 +295,8 @@ func (s *session) appendPublish(b []byte, d *outgoing) []byte {
 // nextID returns an unused packet identifier.
 func (s *session) nextID() uint16 {
 	for {
-		if s.lastID++; s.lastID != 0 && s.indexOf(s.lastID) < 0 {
+		s.lastID++
+		if s.lastID != 0 && s.indexOf(s.lastID) < 0 {
 			return s.lastID
 		}
 	}
@@ -313,10 +321,14 @@ func (s *session) acknowledge(p *mqtt.Ack) error {
 	if (p.Kind == mqtt.TypePubAck) != (d.QoS == 1) || p.Kind == mqtt.TypePubComp && !d.Released {
 		return protocolError("unexpected %v for packet identifier %d", p.Kind, p.ID)
 	}
-	if s.settle(d, leaseAccepted); p.Kind == mqtt.TypePubRec && !p.Reason.Failed() {
+	s.settle(d, leaseAccepted)
+	if p.Kind == mqtt.TypePubRec && !p.Reason.Failed() {
 		d.Released, d.sent, d.needsSave = true, false, s.requestSave()
-	} else if s.inFlight = slices.Delete(s.inFlight, i, i+1); len(s.inFlight) == 0 {
-		s.inFlight = nil
+	} else {
+		s.inFlight = slices.Delete(s.inFlight, i, i+1)
+		if len(s.inFlight) == 0 {
+			s.inFlight = nil
+		}
 	}
 	if len(s.queue) > 0 || slices.ContainsFunc(s.inFlight, func(d *outgoing) bool { return !d.sent }) {
 		s.flush()

@@ -119,7 +119,8 @@ func (s *session) saved(r *cluster.Result) {
 	defer s.mu.Unlock()
 	s.saves.committed = s.saves.started
 	s.saves.done.Notify()
-	if s.startSave(); len(s.inFlight) > 0 {
+	s.startSave()
+	if len(s.inFlight) > 0 {
 		s.flush()
 	}
 }
@@ -230,7 +231,8 @@ func (s *session) load(u *cluster.Update) error {
 	for _, r := range p.Retained {
 		s.retained = append(s.retained, &retainedScan{retainedRange: r, fetched: r.After})
 	}
-	if s.lastID = p.LastID; len(subs) > 0 {
+	s.lastID = p.LastID
+	if len(subs) > 0 {
 		s.saves.time = p.Time
 	}
 	return nil

@@ -96,7 +96,8 @@ func (s *session) admit(p *mqtt.Publish, in *incoming) (rules.ACL, error) {
 		return nil, mqtt.Errorf(mqtt.InvalidTopicAlias, "topic alias %d is above the maximum of %d", alias,
 			maxTopicAliases)
 	case p.Topic == "":
-		if p.Topic = s.topicNames[alias]; p.Topic == "" {
+		p.Topic = s.topicNames[alias]
+		if p.Topic == "" {
 			return nil, protocolError("topic alias %d is not defined", alias)
 		}
 	case alias != 0 && s.topicNames == nil:
@@ -119,7 +120,8 @@ func errLongName(name string) error {
 }
 
 func (b *inbox) push(in *incoming) {
-	if b.pending, b.bytes = append(b.pending, in), b.bytes+len(in.frame.Bytes); in.counted {
+	b.pending, b.bytes = append(b.pending, in), b.bytes+len(in.frame.Bytes)
+	if in.counted {
 		b.open++
 	}
 }
@@ -227,7 +229,8 @@ func (s *session) complete(in *incoming, err error, fatal bool) {
 	in.frame.Release()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if in.calls--; err != nil {
+	in.calls--
+	if err != nil {
 		in.err, in.fatal = err, fatal
 	}
 	b := &s.inbox
@@ -278,7 +281,8 @@ func (s *session) respond(in *incoming) {
 			s.submitRelease(in.id, cluster.Queue{}, nil)
 		}
 		ack := &mqtt.Ack{Kind: in.response, ID: in.id, Reason: cause.Reason}
-		if delete(s.inbox.unreleased, in.id); !s.terse {
+		delete(s.inbox.unreleased, in.id)
+		if !s.terse {
 			ack.Properties.ReasonString = cause.Text
 		}
 		s.send(ack, &ack.Properties)

@@ -59,7 +59,8 @@ func recordOf(p *mqtt.Publish, client []byte) message.Record {
 
 // stamp sets a record's timestamp and, if it has a lifetime in seconds, its expiry time, which it returns.
 func stamp(r *message.Record, now int64, lifetime *uint32) (expires int64) {
-	if r.Timestamp = now; lifetime != nil {
+	r.Timestamp = now
+	if lifetime != nil {
 		expires = now + 1000*int64(*lifetime)
 		r.Headers = append(r.Headers, message.Header{Key: headerExpires, Value: strconv.AppendInt(nil, expires, 10)})
 	}

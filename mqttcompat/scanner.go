@@ -37,7 +37,8 @@ func (d *feed) request(sc *scan) {
 	if s.arrivals == nil {
 		s.arrivals = map[*cursor]*scan{}
 	}
-	if s.arrivals[sc.cursor] = sc; !s.running {
+	s.arrivals[sc.cursor] = sc
+	if !s.running {
 		s.running = d.front.cluster.Go(d.serveScans)
 	}
 }
@@ -83,11 +84,13 @@ func (d *feed) serveScans(context.Context) {
 			}
 			return true
 		})
-		if d.front.count.catchingUp.Add(float64(len(arrived) + len(scans) - before)); len(scans) == 0 {
+		d.front.count.catchingUp.Add(float64(len(arrived) + len(scans) - before))
+		if len(scans) == 0 {
 			continue
 		}
 		from := slices.MinFunc(scans, scanOrders[reads%len(scanOrders)]).next
-		if fruitless++; d.scanFrom(from, scans, &filters, reads) {
+		fruitless++
+		if d.scanFrom(from, scans, &filters, reads) {
 			fruitless = 0
 		} else if fruitless >= len(scanOrders) { // the replica lags, or a transaction is open
 			cluster.Sleep(d.ctx, cluster.RetryDelay)

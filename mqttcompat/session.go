@@ -228,7 +228,8 @@ func (s *session) disconnect(err error) error {
 	defer s.mu.Unlock()
 	if s.version == mqtt.V5 {
 		p := &mqtt.Notice{Kind: mqtt.TypeDisconnect, Reason: cause.Reason}
-		if p.Properties.ReasonString = cause.Text; p.Reason == mqtt.BadCredentials { // valid only in CONNACK
+		p.Properties.ReasonString = cause.Text
+		if p.Reason == mqtt.BadCredentials { // valid only in CONNACK
 			p.Reason = mqtt.NotAuthorized
 		}
 		s.send(p, &p.Properties)
@@ -248,13 +249,15 @@ func (s *session) end() {
 		return
 	}
 	update := s.farewell
-	if update.Connection = &s.connection; s.durable && s.owner.Epoch != 0 {
+	update.Connection = &s.connection
+	if s.durable && s.owner.Epoch != 0 {
 		s.snapshot(&update)
 	}
 	s.saves.stop()
 	var groups []*subscription
 	for _, sub := range s.subs {
-		if s.removeSubscription(sub); sub.shared() {
+		s.removeSubscription(sub)
+		if sub.shared() {
 			groups = append(groups, sub)
 		}
 	}

@@ -65,7 +65,8 @@ func (f *Front) leaveShare(sub *subscription) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if delete(g.members, sub); len(g.members) == 0 {
+	delete(g.members, sub)
+	if len(g.members) == 0 {
 		delete(f.shares, g.name)
 	}
 	g.changed.Notify()
@@ -126,12 +127,14 @@ func (l *lease) settle(outcome leaseOutcome) {
 	if outcome == leaseInterrupted {
 		p.interrupted = append(p.interrupted, l.offset)
 	}
-	if p.held[l.offset]--; p.held[l.offset] == 0 {
+	p.held[l.offset]--
+	if p.held[l.offset] == 0 {
 		delete(p.held, l.offset)
 	}
 	p.outcomes = append(p.outcomes, item)
 	p.mu.Unlock()
-	if p.wake.Notify(); l.member != nil {
+	p.wake.Notify()
+	if l.member != nil {
 		l.member.leased.Add(-1)
 		p.changed.Notify()
 	}
@@ -201,7 +204,8 @@ func (p *pump) acquire(ctx context.Context) {
 			continue
 		}
 		members, needed = p.readers() // they may have changed during the wait
-		if p.deal(&leased, members); !needed {
+		p.deal(&leased, members)
+		if !needed {
 			return
 		}
 	}
@@ -224,7 +228,8 @@ func (p *pump) deal(leased *cluster.Records, members []*subscription) {
 		taken, rejections := false, 0
 		for n := 0; n < len(members) && named && !taken; n++ {
 			var rejected bool
-			if taken, rejected = members[int(p.turn.Add(1))%len(members)].take(m, l); rejected {
+			taken, rejected = members[int(p.turn.Add(1))%len(members)].take(m, l)
+			if rejected {
 				rejections++
 			}
 		}
@@ -245,7 +250,8 @@ func (sub *subscription) take(m *publication, l *lease) (taken, rejected bool) {
 	d := &outgoing{publication: m, lease: l}
 	d.QoS, d.Retain = min(sub.QoS, m.qos), sub.RetainAsPublished && m.retain
 	d.addID(sub)
-	if rejected = s.checkDelivery(d) != ""; rejected || sub.roomLocked() == 0 {
+	rejected = s.checkDelivery(d) != ""
+	if rejected || sub.roomLocked() == 0 {
 		return false, rejected
 	}
 	l.member = sub

@@ -70,7 +70,8 @@ func (s *session) addSubscription(sub *subscription) {
 		s.subs = map[string]*subscription{}
 	}
 	s.subs[sub.Filter] = sub
-	if f.count.subscriptions.Inc(); !sub.shared() {
+	f.count.subscriptions.Inc()
+	if !sub.shared() {
 		f.filtersMu.Lock()
 		defer f.filtersMu.Unlock()
 		f.filters.add(sub.filter, target{sub: sub})
@@ -81,7 +82,8 @@ func (s *session) removeSubscription(sub *subscription) {
 	f := s.front
 	delete(s.subs, sub.Filter)
 	f.count.subscriptions.Dec()
-	if sub.removed = true; sub.shared() {
+	sub.removed = true
+	if sub.shared() {
 		f.leaveShare(sub)
 		return
 	}
@@ -170,7 +172,8 @@ func (s *session) checkSubscribe(p *mqtt.Subscribe) (*subscribing, error) {
 		}
 		if err != nil {
 			cause := errorOf(err)
-			if request.ack.Reasons = append(request.ack.Reasons, cause.Reason); !s.terse {
+			request.ack.Reasons = append(request.ack.Reasons, cause.Reason)
+			if !s.terse {
 				request.ack.Properties.ReasonString = cmp.Or(request.ack.Properties.ReasonString, cause.Text)
 			}
 			continue
@@ -223,7 +226,8 @@ func (s *session) checkSubscription(sub *subscription) error {
 		return fault.New(fault.Unauthorized, "%s is not authorized to subscribe to %q (mqtt.acl)",
 			fault.Clip(s.caller.Principal), fault.Clip(sub.filter))
 	}
-	if sub.Topics = s.layout.mapping.Topics(sub.filter); !slices.ContainsFunc(sub.Topics, s.mayRead) {
+	sub.Topics = s.layout.mapping.Topics(sub.filter)
+	if !slices.ContainsFunc(sub.Topics, s.mayRead) {
 		return guard.AuthorizeFound(&s.caller, image.Read, sub.Topics[0])
 	}
 	if sub.shared() {
@@ -348,7 +352,8 @@ func (s *session) removeFilters(filters []string) (reasons []mqtt.Reason, err er
 		}
 		reasons, s.saves.subscriptions = append(reasons, mqtt.Success), true
 		s.cancelRetained(filter)
-		if s.removeSubscription(sub); sub.shared() {
+		s.removeSubscription(sub)
+		if sub.shared() {
 			groups = append(groups, sub)
 		}
 	}

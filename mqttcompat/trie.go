@@ -32,7 +32,8 @@ func (t *trie[V]) node(filter string, create bool) *trieNode[V] {
 	}
 	n := &t.root
 	for level := range strings.SplitSeq(filter, "/") {
-		if n = t.child(n, level, create); n == nil {
+		n = t.child(n, level, create)
+		if n == nil {
 			break
 		}
 	}
@@ -49,7 +50,8 @@ func (t *trie[V]) child(parent *trieNode[V], level string, create bool) *trieNod
 		t.edges = map[trieEdge[V]]*trieNode[V]{}
 	}
 	n = &trieNode[V]{edge: e}
-	if t.edges[e] = n; parent != nil {
+	t.edges[e] = n
+	if parent != nil {
 		parent.children++
 	}
 	return n
@@ -71,7 +73,8 @@ func (t *trie[V]) remove(filter string, v V) {
 	delete(n.values, v)
 	for n != nil && n != &t.root && n.children == 0 && len(n.values) == 0 {
 		delete(t.edges, n.edge)
-		if n = n.edge.from; n != nil {
+		n = n.edge.from
+		if n != nil {
 			n.children--
 		}
 	}

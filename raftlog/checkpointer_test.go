@@ -44,7 +44,8 @@ func TestCheckpointIsNotRetriedDuringShutdown(t *testing.T) {
 
 		attempts := 0
 		m.onFreeze = func() {
-			if attempts++; attempts == 10 {
+			attempts++
+			if attempts == 10 {
 				disk.SetCapacity(largeDisk) // ends a busy loop
 			}
 		}

@@ -50,7 +50,8 @@ func (h *host) countVotes() {
 		return
 	}
 	c.over = h.leader != 0 || time.Since(c.opened) > coldStartWindow
-	if c.wait--; c.wait > 0 && !c.over {
+	c.wait--
+	if c.wait > 0 && !c.over {
 		return
 	}
 	votes := c.votes

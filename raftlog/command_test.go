@@ -173,7 +173,8 @@ func TestLanesAreContiguous(t *testing.T) {
 			must.OK(t, err)
 			var words []string
 			for i, c := range commands {
-				if words = append(words, string(c.Head)); !bytes.Equal(c.Head, b.tickets[i].command.Head) {
+				words = append(words, string(c.Head))
+				if !bytes.Equal(c.Head, b.tickets[i].command.Head) {
 					t.Errorf("%s: %s gets the result of %s", proposed, b.tickets[i].command.Head, c.Head)
 				}
 			}

@@ -72,7 +72,8 @@ func (k *CopyChecker) RepairSegment(c *Copy, name string, donors []*Donor) ([]by
 			if err == nil && (f.Term != h.Term || h.Payload != nil && f.Check != h.Check) {
 				err = fmt.Errorf("donor replica has the entry with term %d", f.Term)
 			}
-			if failed = err; err == nil {
+			failed = err
+			if err == nil {
 				h.Type, h.Time = f.Type, f.Time
 				return f.Payload, nil
 			}

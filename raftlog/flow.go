@@ -63,7 +63,8 @@ func (h *host) voteField(m *raftpb.Message) uint64 {
 	var r spaceReport
 	switch m.GetType() {
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
-		if r = newReport(h.l.dataSpace().State()); h.l.declining() {
+		r = newReport(h.l.dataSpace().State())
+		if h.l.declining() {
 			r |= reportDeclined
 		}
 	case raftpb.MsgApp:
@@ -159,7 +160,8 @@ func (h *host) updateFlow() {
 // tickFlow forgets the reports of followers that have stopped responding.
 func (h *host) tickFlow() {
 	for id, p := range h.flow.peers {
-		if p.age++; p.age > 2*h.l.opt.ElectionTicks {
+		p.age++
+		if p.age > 2*h.l.opt.ElectionTicks {
 			delete(h.flow.peers, id)
 		} else {
 			h.flow.peers[id] = p

@@ -161,7 +161,8 @@ func (h *host) recoverPanic() {
 func (h *host) turn(tick bool, next stage) {
 	h.turning.lock()
 	defer h.turning.unlock()
-	if h.next = next; h.ended {
+	h.next = next
+	if h.ended {
 		return
 	}
 	defer h.recoverPanic()
@@ -464,7 +465,8 @@ func (h *host) resolveWaiting(index, term uint64) (stored *bundle) {
 				kept = append(kept, b)
 			}
 		}
-		if h.waiting[i] = kept; len(kept) == 0 {
+		h.waiting[i] = kept
+		if len(kept) == 0 {
 			delete(h.waiting, i)
 		}
 	}
@@ -537,7 +539,8 @@ func (h *host) publish(conf *raftpb.ConfState) {
 		v.conf = old.conf
 	}
 	if v.leader == raft.None {
-		if v.leaderless = time.Now(); old != nil && old.leader == raft.None {
+		v.leaderless = time.Now()
+		if old != nil && old.leader == raft.None {
 			v.leaderless = old.leaderless
 		}
 	}

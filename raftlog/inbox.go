@@ -115,7 +115,8 @@ func (in *inbox) setWindow(window, budget int64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	full := in.full(budget)
-	if in.window = window; full && !in.full(budget) {
+	in.window = window
+	if full && !in.full(budget) {
 		in.capacityFreed.Notify()
 	}
 }

@@ -48,7 +48,8 @@ func (l *Log) allowsInline(c *Command) bool {
 // admitsInline counts a proposal that is about to be queued, and reports whether its round may run inline. The caller
 // must hold mu.
 func (in *inbox) admitsInline() bool {
-	if in.alone++; len(in.proposals) > 0 || !in.hostIdle.Load() {
+	in.alone++
+	if len(in.proposals) > 0 || !in.hostIdle.Load() {
 		in.alone = 0
 	}
 	return in.alone > inlineAfter && in.alone%inlineProbe != 0

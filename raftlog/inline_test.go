@@ -82,12 +82,14 @@ func TestPipelinedProposerLeavesInlineMode(t *testing.T) {
 		inline := 0
 		var last *Ticket
 		for range 10 * inlineProbe {
-			if last = l.Propose(setInline("a", "1")); last.StoredInline() {
+			last = l.Propose(setInline("a", "1"))
+			if last.StoredInline() {
 				inline++
 			}
 		}
 		_, err := last.Wait(t.Context())
-		if must.OK(t, err); inline == 0 || inline >= inlineProbe {
+		must.OK(t, err)
+		if inline == 0 || inline >= inlineProbe {
 			t.Errorf("%d inline rounds, want 1 to %d", inline, inlineProbe-1)
 		}
 	})
@@ -120,7 +122,8 @@ func TestStalledInlineRound(t *testing.T) {
 				if closes {
 					go func() { closed <- l.Close() }()
 				}
-				if synctest.Wait(); len(closed) > 0 {
+				synctest.Wait()
+				if len(closed) > 0 {
 					t.Error("Close returned during the sync")
 				}
 				close(resume)
@@ -156,7 +159,8 @@ func TestInlineRoundsSurvivePowerLoss(t *testing.T) {
 						if _, err := ticket.Wait(t.Context()); err != nil {
 							return
 						}
-						if acknowledged[p]++; ticket.StoredInline() {
+						acknowledged[p]++
+						if ticket.StoredInline() {
 							inline.Add(1)
 						}
 						time.Sleep(time.Duration(1+p*p*37) * 50 * time.Microsecond)

@@ -74,7 +74,8 @@ func (in *Integrity) record(c Corruption) bool {
 		in.files = map[string]Corruption{}
 	}
 	_, known := in.files[c.File]
-	if in.files[c.File] = c; !known {
+	in.files[c.File] = c
+	if !known {
 		in.detected.Add(1)
 	}
 	return !known
@@ -85,7 +86,8 @@ func (in *Integrity) resolve(file string) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	_, known := in.files[file]
-	if delete(in.files, file); known {
+	delete(in.files, file)
+	if known {
 		in.repaired.Add(1)
 	}
 	return known

@@ -41,7 +41,8 @@ func TestLazyCommands(t *testing.T) {
 		}
 
 		awaited, began := l.Propose(lazy), time.Now()
-		if index(awaited); time.Since(began) > 0 {
+		index(awaited)
+		if time.Since(began) > 0 {
 			t.Errorf("waiting for the lazy proposal took %v", time.Since(began))
 		}
 

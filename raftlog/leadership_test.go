@@ -23,7 +23,8 @@ type termRecorder struct {
 
 func (s *termRecorder) lead(ctx context.Context, term Term) {
 	s.mu.Lock()
-	if s.began = append(s.began, term); s.leading {
+	s.began = append(s.began, term)
+	if s.leading {
 		s.wrong = append(s.wrong, "two terms at a time")
 	}
 	if !s.log.Serving() {

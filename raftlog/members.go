@@ -287,7 +287,8 @@ func (h *host) transferTo(id uint64) error {
 		return h.notLeaderError()
 	}
 	if id == 0 {
-		if id = h.bestFollower(); id == 0 {
+		id = h.bestFollower()
+		if id == 0 {
 			return errNoReachableVoter
 		}
 	}

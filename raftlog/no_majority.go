@@ -22,7 +22,8 @@ func (l *Log) NoMajority() bool {
 // checkMajority fails the tickets of entries that this replica appended as leader, once the quorum is considered lost.
 func (h *host) checkMajority() {
 	before := h.noMajority
-	if h.noMajority = h.l.NoMajority(); before || !h.noMajority {
+	h.noMajority = h.l.NoMajority()
+	if before || !h.noMajority {
 		return
 	}
 	h.l.leaderChanged.Notify()

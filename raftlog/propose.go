@@ -65,7 +65,8 @@ func (t *Ticket) Done() <-chan struct{} {
 // Then calls f when the outcome is known; stored is true if Wait will return no error. It may be called only once. f
 // must not block: it runs on the caller's goroutine or on one of the log's.
 func (t *Ticket) Then(f func(stored bool)) {
-	if t.then = f; t.second.Swap(true) {
+	t.then = f
+	if t.second.Swap(true) {
 		f(t.err == nil)
 	}
 	t.Done()

@@ -70,7 +70,8 @@ func (q *readQueue) retry() {
 	if len(q.inFlight) == 0 {
 		return
 	}
-	if q.age++; q.age > q.h.l.opt.ElectionTicks {
+	q.age++
+	if q.age > q.h.l.opt.ElectionTicks {
 		q.next = append(q.inFlight, q.next...)
 		q.inFlight = nil
 	}

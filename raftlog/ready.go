@@ -175,7 +175,8 @@ func (h *host) toWriter(m *raftpb.Message) {
 		h.appendAt = time.Now()
 	}
 	h.inFlight++
-	if h.l.writer.put(w); h.next != writeStage {
+	h.l.writer.put(w)
+	if h.next != writeStage {
 		h.l.writer.wake.Notify()
 	}
 }
@@ -196,7 +197,8 @@ func (h *host) toApplier(m *raftpb.Message) {
 		c.bundle = h.resolveWaiting(key.index, key.term)
 		w.entries[i] = c
 	}
-	if h.l.applier.put(w); h.next != applyStage {
+	h.l.applier.put(w)
+	if h.next != applyStage {
 		h.l.applier.wake.Notify()
 	}
 }

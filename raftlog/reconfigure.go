@@ -113,7 +113,8 @@ func (s *Status) majorityWithout(progress map[ReplicaID]Progress, gone ReplicaID
 		if id == gone {
 			continue
 		}
-		if voters++; id == s.Replica || progress[id].Active {
+		voters++
+		if id == s.Replica || progress[id].Active {
 			reachable++
 		}
 	}

@@ -25,7 +25,8 @@ func (l *Log) repair() {
 		return
 	}
 	l.rewriteCheckpoint()
-	if l.reconfirm(); !l.Corrupt() || l.loneVoter() {
+	l.reconfirm()
+	if !l.Corrupt() || l.loneVoter() {
 		return
 	}
 	peers := l.pollPeers()
@@ -63,7 +64,8 @@ func (l *Log) yieldToHealthy(peers []*remote) {
 		l.logger.Warn("transferring leadership", "to", uint64(id), "reason", "a file is corrupt")
 		ctx, cancel := context.WithTimeout(l.ctx, 2*time.Duration(l.opt.ElectionTicks)*l.opt.Tick)
 		err := l.Transfer(ctx, id)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return
 		}
 	}

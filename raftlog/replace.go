@@ -238,7 +238,8 @@ func (l *Log) replace(p *preparedSnapshot, hard segment.HardState, own *segment.
 		return err
 	}
 	commit := hard.Commit
-	if hard.Commit = p.index; hard.Term < p.term {
+	hard.Commit = p.index
+	if hard.Term < p.term {
 		hard.Term, hard.Vote = p.term, 0
 	}
 	if err = seg.Append(&hard, nil); err == nil && own != nil {

@@ -53,7 +53,8 @@ func (l *Log) receiveSnapshot(m *raftpb.Message) bool {
 			l.declineSnapshot(m, err)
 		}
 		if at := uint64(0); err == nil {
-			if at = l.snapshotForkedAt(l.generationDir(p.generation)); at > 0 {
+			at = l.snapshotForkedAt(l.generationDir(p.generation))
+			if at > 0 {
 				l.inbox.call(func() { l.host.recordFork(m, at) })
 				err = errors.New("snapshot belongs to a forked log")
 			}

@@ -279,7 +279,8 @@ func (h *host) resendSnapshots() {
 		if h.snapshotWait == nil {
 			h.snapshotWait = map[uint64]int{}
 		}
-		if h.snapshotWait[id]++; !h.declinedBy(id) && h.snapshotWait[id] > elections*h.l.opt.ElectionTicks {
+		h.snapshotWait[id]++
+		if !h.declinedBy(id) && h.snapshotWait[id] > elections*h.l.opt.ElectionTicks {
 			h.snapshotWait[id] = 0
 			late = append(late, id)
 		}

@@ -63,7 +63,8 @@ func (s *storage) pendingEntries(lo, hi, maxSize uint64) (out []*raftpb.Entry) {
 		if err != nil || !ok {
 			break
 		}
-		if size += uint64(len(p.data())); size > maxSize && len(out) > 0 {
+		size += uint64(len(p.data()))
+		if size > maxSize && len(out) > 0 {
 			break
 		}
 		out = append(out, &raftpb.Entry{Index: new(lo), Term: &term, Type: raftpb.EntryNormal.Enum(), Data: p.data()})

@@ -70,7 +70,8 @@ func newWriter(l *Log) *writer {
 	}
 	w.handed.Store(l.seg().Last())
 	w.ticker = time.NewTicker(l.opt.FlushInterval)
-	if w.async.Store(l.opt.Flush == FlushAsync); !w.async.Load() {
+	w.async.Store(l.opt.Flush == FlushAsync)
+	if !w.async.Load() {
 		w.ticker.Stop()
 	}
 	return w
@@ -146,7 +147,8 @@ func (w *writer) flushAtIntervals(ended <-chan struct{}) {
 func (w *writer) round(wakeHost bool) (more, wrote bool) {
 	w.writing.lock()
 	items, done := w.queued()
-	if done = done || w.l.Failed() != nil; done || len(items) == 0 {
+	done = done || w.l.Failed() != nil
+	if done || len(items) == 0 {
 		w.writing.unlock()
 		return !done, false
 	}
@@ -226,7 +228,8 @@ func (w *writer) respond(items []*appendWork, wakeHost bool) {
 			}
 		}
 	}
-	if w.l.inbox.addWritten(len(items), own); wakeHost {
+	w.l.inbox.addWritten(len(items), own)
+	if wakeHost {
 		w.l.inbox.wake.Notify()
 	}
 }

@@ -169,7 +169,8 @@ func guidOf(s *image.SchemaContent) image.UUID {
 		add(r.Name, r.Doc, r.Kind, r.Mode, r.Type)
 		addSet(r.Tags)
 		addMap(r.Params)
-		if add(r.Expr, r.OnSuccess, r.OnFailure); r.Disabled {
+		add(r.Expr, r.OnSuccess, r.OnFailure)
+		if r.Disabled {
 			add("\x01")
 		}
 	}

@@ -38,7 +38,8 @@ func (c *call) checkedVersions(s *candidate) iter.Seq[*image.SchemaVersion] {
 // incompatibilities describes how a schema breaks the subject's level for the first version for which it does.
 func (c *call) incompatibilities(s *candidate, versions iter.Seq[*image.SchemaVersion]) (messages []string, err error) {
 	level := c.level()
-	if messages = c.reservedConflicts(s); len(messages) > 0 || level == "NONE" {
+	messages = c.reservedConflicts(s)
+	if len(messages) > 0 || level == "NONE" {
 		return messages, nil
 	}
 	check := schema.Check
@@ -138,7 +139,8 @@ func (c *call) test() (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if one = c.versionOrNil(n, false); one == nil && n != latest {
+		one = c.versionOrNil(n, false)
+		if one == nil && n != latest {
 			return nil, noVersion(n)
 		}
 	}

@@ -108,7 +108,8 @@ func versionIn(s *image.SchemaContent) string { return propertiesOf(s)[versionPr
 func (c *call) findInlined(s *candidate, withDeleted bool) (*image.SchemaVersion, error) {
 	remaining := maxInlinedVersions
 	for v := range c.all.Backward(c.subject, withDeleted) {
-		if remaining--; remaining < 0 {
+		remaining--
+		if remaining < 0 {
 			break
 		}
 		if s.onlyLatest {

@@ -74,8 +74,11 @@ func page[T any](c *call, list iter.Seq[T]) iter.Seq[any] {
 		for element := range list {
 			if skipped < offset {
 				skipped++
-			} else if sent++; !yield(element) || sent == limit {
-				return
+			} else {
+				sent++
+				if !yield(element) || sent == limit {
+					return
+				}
 			}
 		}
 	}

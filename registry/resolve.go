@@ -41,7 +41,8 @@ func (r *resolution) add(context string, references []image.SchemaReference) err
 			return missingReference(ref)
 		}
 		s := r.all.SchemaOf(v)
-		if r.bytes += len(s.Text); len(r.seen) > maxReferences || r.bytes > maxResolvedBytes {
+		r.bytes += len(s.Text)
+		if len(r.seen) > maxReferences || r.bytes > maxResolvedBytes {
 			return fail(codeTooLarge, "A schema may reference at most %s schemas with %s bytes, including indirect "+
 				"references", text.Number(maxReferences), text.Number(maxResolvedBytes))
 		}

@@ -225,7 +225,8 @@ func (c *call) change() controller.SubjectChange {
 }
 
 func (c *call) propose(cmd controller.Command) (any, error) {
-	if c.stopParsing(); c.stale != nil {
+	c.stopParsing()
+	if c.stale != nil {
 		return nil, c.stale
 	}
 	result, err := c.service.Propose(c.ctx, cmd)

@@ -111,7 +111,8 @@ func benchmarkPull(b *testing.B, batch int) {
 			b.Fatal(fmt.Sprint(response))
 		}
 		done += got
-		if next = number(b, response, "nextBeginOffset"); next == stored {
+		next = number(b, response, "nextBeginOffset")
+		if next == stored {
 			next = 0
 		}
 	}

@@ -120,7 +120,8 @@ func TestBrokerCodes(t *testing.T) {
 		{remoting.NewRequest(remoting.ResumeCheckHalfMessage).Field("msgId", "x"), remoting.InvalidParameter, "x"},
 	} {
 		response := c.call(tt.request)
-		if wantCode(t, response, tt.code); !strings.Contains(response.Remark, tt.remark) {
+		wantCode(t, response, tt.code)
+		if !strings.Contains(response.Remark, tt.remark) {
 			t.Errorf("%q is not in %q", tt.remark, response.Remark)
 		}
 	}

@@ -152,7 +152,8 @@ func TestGroupAutoCreationDisabled(t *testing.T) {
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	sent := c.call(sendV2("T", 0, "x", ""))
-	if wantCode(t, sent, remoting.Success); !slices.Contains(sent.Fields, with("TRACE_ON", "false")) {
+	wantCode(t, sent, remoting.Success)
+	if !slices.Contains(sent.Fields, with("TRACE_ON", "false")) {
 		t.Errorf("traceOn=false: %+v", sent.Fields)
 	}
 	wantCode(t, c.call(heartbeatRequest("m@1", "old", "*")), remoting.Success)
@@ -167,7 +168,8 @@ func TestGroupAutoCreationDisabled(t *testing.T) {
 		return c.call(pullRequest("T", 0, 0, with("consumerGroup", group)))
 	}
 	rejected := pull("new")
-	if wantCode(t, rejected, remoting.SubscriptionGroupNotExist); !strings.Contains(rejected.Remark,
+	wantCode(t, rejected, remoting.SubscriptionGroupNotExist)
+	if !strings.Contains(rejected.Remark,
 		"group auto-creation is disabled (rocketmq.auto.create.groups.enable)") {
 		t.Error(rejected.Remark)
 	}

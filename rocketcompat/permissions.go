@@ -266,7 +266,8 @@ func statsRequirements(r *handler.Request) []requirement {
 	fields := r.Reader()
 	needed := []requirement{access.OnGroup(image.DescribeOp, fields.OptionalString("consumerGroup"))}
 	for name := range strings.SplitSeq(fields.OptionalString("topic")+";"+fields.OptionalString("topicList"), ";") {
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			needed = append(needed, access.OnTopic(image.DescribeOp, r.Resolve(name)))
 		}
 	}

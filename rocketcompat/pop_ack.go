@@ -15,7 +15,8 @@ import (
 func decodeAck(r *handler.Request, fields *remoting.FieldReader) (a *consume.Ack, err error) {
 	a = &consume.Ack{QueueRef: r.Queue(fields), Group: fields.String("consumerGroup")}
 	info := fields.String("extraInfo")
-	if a.Offsets = []int64{fields.Int64("offset")}; fields.Err() != nil {
+	a.Offsets = []int64{fields.Int64("offset")}
+	if fields.Err() != nil {
 		return nil, fields.Err()
 	}
 	a.Handle, err = rocketfmt.ParsePopHandle(info)

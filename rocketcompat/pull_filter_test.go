@@ -219,7 +219,8 @@ func BenchmarkFilter(b *testing.B) {
 				for done := int64(0); done < int64(b.N); {
 					went := number(b, c.call(pullRequest("T", 0, next, changes...)), "nextBeginOffset")
 					done += went - next
-					if next = went; next == stored {
+					next = went
+					if next == stored {
 						next = 0
 					}
 				}

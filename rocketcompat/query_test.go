@@ -136,7 +136,8 @@ func TestQueryBySendersClock(t *testing.T) {
 		"of newer clients": queryRequest("T", "7F01", hour, with("indexType", "U")),
 	} {
 		response := c.call(r)
-		if wantCode(t, response, remoting.Success); !slices.Equal(bodiesIn(t, response), []string{"hello"}) {
+		wantCode(t, response, remoting.Success)
+		if !slices.Equal(bodiesIn(t, response), []string{"hello"}) {
 			t.Errorf("%s: found %v", name, bodiesIn(t, response))
 		}
 	}

@@ -153,7 +153,8 @@ func dispatchPoll(r *handler.Request, e entry, relay *route.Relay, ref route.Que
 			return response
 		}
 		r.Refresh()
-		if relay, ref = e.queue.relay(r); relay == nil {
+		relay, ref = e.queue.relay(r)
+		if relay == nil {
 			return response
 		}
 		return rest(ctx)

@@ -71,7 +71,8 @@ func decodeSend(r *handler.Request) (*produce.Send, remoting.SendHeader, error) 
 	if image.GroupTopic(h.Topic) {
 		s.Orderly = r.Node.Locks.Busy
 	}
-	switch s.Items = one.items[:]; {
+	s.Items = one.items[:]
+	switch {
 	case h.RecordBatch:
 		err = r.Node.Produce.DecodeRecords(s)
 	case s.Batch:

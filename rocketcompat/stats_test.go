@@ -166,7 +166,8 @@ func TestResetWhileAPullWaits(t *testing.T) {
 		other.call(remoting.NewRequest(remoting.InvokeBrokerToResetOffset).Field("topic", "T").Field("group", "cg").
 			Field("timestamp", "0").Field("isForce", "true")), remoting.Success)
 	response := member.await(pulling)
-	if wantCode(t, response, remoting.PullOffsetMoved); response.Remark != "OFFSET_RESET" ||
+	wantCode(t, response, remoting.PullOffsetMoved)
+	if response.Remark != "OFFSET_RESET" ||
 		number(t, response, "nextBeginOffset") != 0 {
 		t.Errorf("the pull returned %+v", response)
 	}

@@ -110,8 +110,9 @@ func TestNameServerConfigs(t *testing.T) {
 	if field(t, response, "value") != "broker-a:1" {
 		t.Errorf("response is %+v", response)
 	}
-	if response = kv(remoting.GetKVListByNamespace, "",
-		""); string(response.Body) != `{"table":{"T":"broker-a:1","U":"broker-a:2"}}` {
+	response = kv(remoting.GetKVListByNamespace, "",
+		"")
+	if string(response.Body) != `{"table":{"T":"broker-a:1","U":"broker-a:2"}}` {
 		t.Errorf("configs are %s", response.Body)
 	}
 	route := func() string {
@@ -228,7 +229,8 @@ func TestTopicsNamedAfterTheCluster(t *testing.T) {
 		if want := fmt.Sprintf(`"perm":7,"readQueueNums":%d,`, queues); !strings.Contains(string(response.Body), want) {
 			t.Errorf("the route of %s is %s", name, response.Body)
 		}
-		if response = c.call(sendV2(name, int32(queues-1), "to "+name, "")); field(t, response, "queueOffset") == "" {
+		response = c.call(sendV2(name, int32(queues-1), "to "+name, ""))
+		if field(t, response, "queueOffset") == "" {
 			t.Errorf("a message to %s has no offset", name)
 		}
 		_, at, err := rocketfmt.ParseOffsetMessageID(field(t, response, "msgId"))

@@ -99,7 +99,8 @@ func TestHalfMessage(t *testing.T) {
 		for decided, other := range map[*remoting.Command]int32{first: rocketfmt.SysTransactionCommit,
 			second: rocketfmt.SysTransactionRollback} {
 			response := c.call(end(t, decided, other))
-			if wantCode(t, response, remoting.SystemError); !strings.Contains(response.Remark, "already decided") {
+			wantCode(t, response, remoting.SystemError)
+			if !strings.Contains(response.Remark, "already decided") {
 				t.Errorf("remark %q", response.Remark)
 			}
 		}
@@ -150,7 +151,8 @@ func TestHalfMessageRejections(t *testing.T) {
 		},
 	} {
 		response := c.call(c2.request)
-		if wantCode(t, response, c2.code); !strings.Contains(response.Remark, c2.remark) {
+		wantCode(t, response, c2.code)
+		if !strings.Contains(response.Remark, c2.remark) {
 			t.Errorf("%s: remark %q", name, response.Remark)
 		}
 	}

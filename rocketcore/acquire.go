@@ -163,7 +163,8 @@ func (p *PendingAcquisition) Wait(ctx context.Context) (Acquired, error) {
 		return Acquired{}, err
 	}
 	p.out.Records, p.out.Until, p.out.Acknowledged = acquired.Records, acquired.Until, acquired.Acknowledged
-	if p.name.records = acquired.Records; len(acquired.Records) > 0 {
+	p.name.records = acquired.Records
+	if len(acquired.Records) > 0 {
 		p.store.nameHolder(p.name)
 	}
 	return p.out, nil
@@ -254,7 +255,8 @@ func (g *collector) redeliveries() (again []redelivery, fresh bool) {
 		}
 	}
 	if g.Ordered {
-		if g.held = leases.Held(q, now); g.waitsForAll(&g.held) {
+		g.held = leases.Held(q, now)
+		if g.waitsForAll(&g.held) {
 			return nil, false
 		}
 		for at, l := range leases.Of(q) {
@@ -400,7 +402,8 @@ func (g *collector) takeNew(got *ReadResult, from message.Offset, capacity *int)
 			if g.held.Has(key) {
 				g.addNew(at, state.NewKey{Key: key, Waits: true})
 				*capacity--
-				if g.full = key == 0; g.full { // nothing overtakes a record without a message group
+				g.full = key == 0
+				if g.full { // nothing overtakes a record without a message group
 					next = at + 1
 				}
 				return !g.full
@@ -409,7 +412,8 @@ func (g *collector) takeNew(got *ReadResult, from message.Offset, capacity *int)
 			case Take:
 				g.addNew(at, state.NewKey{Key: key})
 				*capacity--
-				if g.countTaken(); g.full {
+				g.countTaken()
+				if g.full {
 					next = at + 1
 				}
 			case Full:
@@ -429,7 +433,8 @@ func (g *collector) takeNew(got *ReadResult, from message.Offset, capacity *int)
 		if err != nil && !errors.Is(err, ErrUndecodableBatch) {
 			return from, err
 		}
-		if g.full = g.full || g.taken >= g.Records; g.full {
+		g.full = g.full || g.taken >= g.Records
+		if g.full {
 			return min(next, f.End()), nil
 		}
 	}

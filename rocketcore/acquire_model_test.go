@@ -90,7 +90,8 @@ func TestLeaseModelDetectsFaults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				l := newLeaseModel(t, 1, breaks)
-				if l.run(300); len(l.violations) == 0 {
+				l.run(300)
+				if len(l.violations) == 0 {
 					t.Error("the model has noticed nothing")
 				}
 			})
@@ -134,7 +135,8 @@ func (l *leaseModel) close() {
 func (l *leaseModel) run(steps int) {
 	defer l.close()
 	for range steps {
-		if l.step(); len(l.violations) > 0 || l.t.Failed() {
+		l.step()
+		if len(l.violations) > 0 || l.t.Failed() {
 			return
 		}
 	}
@@ -386,7 +388,8 @@ func (l *leaseModel) finish() {
 	for _, g := range l.groups {
 		for idle := 0; idle < 2 && len(l.violations) == 0; {
 			l.pass(time.Minute)
-			if idle++; l.acquire(g, 40) > 0 {
+			idle++
+			if l.acquire(g, 40) > 0 {
 				idle = 0
 			}
 		}

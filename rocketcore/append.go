@@ -148,7 +148,8 @@ func (a *Append) command(p *Part) state.Append {
 		Queue: a.Queue, LogAppendTime: a.LogAppendTime, Keyless: a.Keyless, Attributes: p.Attributes, Batch: p.Batch,
 	}
 	// A hash that exceeds 32 bits is omitted, so readers decode the batch. Java's hash always fits.
-	if cmd.HasTag = p.HasTagHash && p.TagHash == int64(int32(p.TagHash)); cmd.HasTag {
+	cmd.HasTag = p.HasTagHash && p.TagHash == int64(int32(p.TagHash))
+	if cmd.HasTag {
 		cmd.Tag = int32(p.TagHash)
 	}
 	return cmd

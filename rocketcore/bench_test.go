@@ -165,7 +165,8 @@ func BenchmarkRead(b *testing.B) {
 				}
 				batches += len(r.Batches)
 				r.Release()
-				if from = r.Next; from >= bounds.End {
+				from = r.Next
+				if from >= bounds.End {
 					from = 0
 				}
 			}

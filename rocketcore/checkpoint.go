@@ -56,7 +56,8 @@ func (f *frozen) Release(published bool) {
 	m := f.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if f.state.Release(published); !published || f.state != m.state {
+	f.state.Release(published)
+	if !published || f.state != m.state {
 		return
 	}
 	for _, p := range f.segments {

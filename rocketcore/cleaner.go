@@ -124,7 +124,8 @@ func (t *cleanerThread) pay(ctx context.Context, bytes int) error {
 		t.owed += time.Duration(float64(worked) * (1/share - 1))
 	}
 	t.resumed = now
-	if wait = max(wait, t.owed); wait < burst {
+	wait = max(wait, t.owed)
+	if wait < burst {
 		return ctx.Err()
 	}
 	timer := time.NewTimer(wait)

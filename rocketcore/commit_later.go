@@ -75,7 +75,8 @@ func (l *deferredCommits) restore(commits []state.Commit) {
 	for _, c := range commits {
 		k := state.OffsetKey{Group: c.Group, Queue: c.Queue}
 		later, ok := l.pending.pending[k]
-		if l.pending.pending[k] = c; ok {
+		l.pending.pending[k] = c
+		if ok {
 			l.pending.put(later)
 		}
 	}

@@ -110,7 +110,8 @@ func (s *Store) Compact(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if c.mark(due[i].id, err); err != nil {
+		c.mark(due[i].id, err)
+		if err != nil {
 			s.counters.compactionFailures.Inc()
 		}
 		failed = errors.Join(failed, err)
@@ -187,7 +188,8 @@ func (s *Store) noteFiles(v *view) error {
 	if now.Until > v.end {
 		return nil // the log must be replayed up to there first
 	}
-	if now.Before = v.compacted.Before; now.Until != v.compacted.Until || now.Before == 0 {
+	now.Before = v.compacted.Before
+	if now.Until != v.compacted.Until || now.Before == 0 {
 		var err error
 		if now.Before, err = s.loggedBefore(v, now.Until); err != nil {
 			return err
@@ -248,7 +250,8 @@ func (s *Store) compactable() (due []dueQueue, failed error) {
 			}
 			d := dueQueue{key: k, id: v.id, policy: *policy.Compact}
 			ok, err := s.isDue(v, u, &policy, now, &d)
-			if backlog[v.id] = d.Backlog; ok {
+			backlog[v.id] = d.Backlog
+			if ok {
 				due = append(due, d)
 			}
 			return err
@@ -285,7 +288,8 @@ func (s *Store) isDue(v *view, u *uncompacted, p *RetentionPolicy, now int64, d 
 		}
 	}
 	d.to = max(min(limit, u.closed), v.logged)
-	if d.scanTo = d.to; d.to > v.logged {
+	d.scanTo = d.to
+	if d.to > v.logged {
 		var err error
 		if d.Backlog, err = s.backlog(v, d.to); err != nil {
 			return false, err
@@ -350,7 +354,8 @@ func (s *Store) follow(v *view, u *uncompacted, p *RetentionPolicy) error {
 			}
 			if e.Index >= until {
 				var ok bool
-				if time, until, ok, failed = l.TimeOf(e.Index); failed != nil || !ok {
+				time, until, ok, failed = l.TimeOf(e.Index)
+				if failed != nil || !ok {
 					failed = fmt.Errorf("log time of entry %d: %w", e.Index, orCorrupt(failed))
 					return false
 				}
@@ -396,7 +401,8 @@ func (s *Store) compactRange(
 		From: int64(v.start), Now: now, DeleteRetention: d.policy.DeleteRetention.Milliseconds(), Memory: thread.memory,
 		FS: s.space().Workspace(s.cfg.FS), Temporary: path.Join(s.cfg.Dir, compactionTemporary), Pay: thread.pay,
 	})
-	if scanned = err == nil; scanned {
+	scanned = err == nil
+	if scanned {
 		pieces := &outputPieces{store: s, thread: thread, view: v}
 		if from == v.start {
 			pieces.old = v.files.Parts(v.id)

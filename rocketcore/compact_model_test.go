@@ -188,7 +188,8 @@ func (w *table) write() {
 	var fields []string
 	for range 1 + w.rng.IntN(8) {
 		v := version{key: fmt.Sprint("k", w.rng.IntN(30))}
-		if v.field = v.key + "-"; w.rng.IntN(4) > 0 {
+		v.field = v.key + "-"
+		if w.rng.IntN(4) > 0 {
 			v.field = fmt.Sprintf("%s=%d", v.key, len(w.written)+len(all))
 		}
 		all, fields = append(all, v), append(fields, v.field)

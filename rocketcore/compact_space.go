@@ -86,12 +86,14 @@ func lacksSpace(err error) bool {
 func (s *Store) mayContinue(t *cleanerThread) error {
 	disk, c := s.space().Refresh(), t.cleaner
 	c.mu.Lock()
-	if c.debt = max(c.debt+t.free-disk.Free, 0); disk.Level < diskspace.Critical {
+	c.debt = max(c.debt+t.free-disk.Free, 0)
+	if disk.Level < diskspace.Critical {
 		c.debt = 0
 	}
 	debt := c.debt
 	c.mu.Unlock()
-	switch t.free = disk.Free; {
+	t.free = disk.Free
+	switch {
 	case disk.Level >= diskspace.Full && s.log.Pinned():
 		return errPinned
 	case debt > disk.Free:

@@ -58,7 +58,8 @@ func (s *Store) EndTransaction(ctx context.Context, end TransactionEnd, queues [
 		}
 		again := remaining[n:]
 		for i, at := range remaining[:n] {
-			if out[at] = ended[i]; errors.Is(ended[i], state.ErrStaleEnd) {
+			out[at] = ended[i]
+			if errors.Is(ended[i], state.ErrStaleEnd) {
 				// a batch was still in flight; its first offset is known now
 				again = append(again, at)
 			}

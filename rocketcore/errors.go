@@ -183,7 +183,8 @@ func (e *DelayError) Is(target error) bool { return target == ErrDelayTooLong }
 func formatDelay(d time.Duration) string {
 	const day = 24 * time.Hour
 	if d >= day {
-		if d = d.Round(time.Second); d%day == 0 {
+		d = d.Round(time.Second)
+		if d%day == 0 {
 			return fmt.Sprintf("%dd", d/day)
 		}
 		return fmt.Sprintf("%dd%s", d/day, d%day)

@@ -240,7 +240,8 @@ func (w *transactionModel) append(a Append, entries []modelEntry) (base message.
 		if err != nil {
 			return err
 		}
-		if base = at.BaseOffset; base != message.Offset(len(w.written[a.Queue])) || at.Duplicate {
+		base = at.BaseOffset
+		if base != message.Offset(len(w.written[a.Queue])) || at.Duplicate {
 			w.t.Fatalf("stored at %d, want %d: %+v", base, len(w.written[a.Queue]), at)
 		}
 		for i := range entries {
@@ -258,7 +259,8 @@ func (w *transactionModel) end(p *transactor) {
 	if x == nil {
 		return
 	}
-	if x.aborted = w.rng.IntN(2) == 0; p.bumps {
+	x.aborted = w.rng.IntN(2) == 0
+	if p.bumps {
 		p.epoch++
 		clear(p.sequence)
 	}
@@ -363,7 +365,8 @@ func (w *transactionModel) check(s *Store) {
 				stable, open[x] = max(offset, b.Start), true
 			}
 		}
-		if w.outcomes[0] += len(open); b.Stable != stable {
+		w.outcomes[0] += len(open)
+		if b.Stable != stable {
 			w.t.Fatalf("replica %d has queue %s up to %d, and says that it is stable up to %d, want %d", s.cfg.Replica,
 				q, b.End, b.Stable, stable)
 		}

@@ -44,7 +44,8 @@ const maxInSyncLag = 100
 func (s *Store) Holders(q message.Queue, below message.Offset) (holders []uint64, err error) {
 	var last raftlog.Index // entry of the last batch below the offset
 	err = s.withView(q, func(v *view) error {
-		if last = 0; below <= v.start {
+		last = 0
+		if below <= v.start {
 			return nil
 		}
 		p, found, err := s.firstEntry(v, below-1, nil, func(*index.Entry) bool { return true })

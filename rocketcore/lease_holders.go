@@ -71,7 +71,8 @@ func (s *Store) LeaseHolders(group string, queue message.Queue) (holders []Lease
 	}
 	indexes, seen := map[string]int{}, 0
 	for at, l := range m.state.Leases.Of(q) {
-		if seen++; seen > maxCounted {
+		seen++
+		if seen > maxCounted {
 			break
 		}
 		if l.Holder == 0 || l.Free(now) {

@@ -130,7 +130,8 @@ func (l *leaseWatches) unblock(w *leaseWatch) {
 func (l *leaseWatches) remove(w *leaseWatch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if delete(l.all[w.key], w); len(l.all[w.key]) == 0 {
+	delete(l.all[w.key], w)
+	if len(l.all[w.key]) == 0 {
 		delete(l.all, w.key)
 	}
 }

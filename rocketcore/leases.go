@@ -117,7 +117,8 @@ func (a *acquisitions) enter(ctx context.Context, k state.OffsetKey, try bool) (
 	done := func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if t.users--; t.users == 0 {
+		t.users--
+		if t.users == 0 {
 			delete(a.running, k)
 		}
 	}

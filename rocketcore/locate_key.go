@@ -188,7 +188,8 @@ func (f *finder) visit(sequence uint64, queue int32, p message.Position) (more b
 	if err != nil || !ok || at.End() <= int64(v.logged) {
 		return err == nil, err // not stored, or no longer in the log
 	}
-	if f.batches++; f.batches > findBatches {
+	f.batches++
+	if f.batches > findBatches {
 		return false, nil
 	}
 	f.store.counters.findReads.Inc()

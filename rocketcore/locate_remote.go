@@ -60,7 +60,8 @@ func (s *Store) offsetInRemote(
 				if b.MaxTime() < timeMs {
 					return true
 				}
-				if tries++; tries > maxDecodedBatches {
+				tries++
+				if tries > maxDecodedBatches {
 					offset, time, ok = max(b.Base, v.start), b.MaxTime(), true
 					return false
 				}
@@ -171,7 +172,8 @@ func (s *Store) lookupRemote(ctx context.Context, p message.Position, origins bo
 			return f, ordinal, nil
 		}
 		if !errors.Is(err, ErrNotFound) {
-			if failed = err; !tiered.IsDamage(err) {
+			failed = err
+			if !tiered.IsDamage(err) {
 				break // other objects would fail too
 			}
 		}

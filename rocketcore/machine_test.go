@@ -156,7 +156,8 @@ func TestMachinesAgree(t *testing.T) {
 				}
 			}
 			for range 400 {
-				switch apply(); r.IntN(25) {
+				apply()
+				switch r.IntN(25) {
 				case 0:
 					s.roll()
 				case 1:
@@ -183,7 +184,8 @@ func (s *script) freezeWhile(r *rand.Rand, apply func()) {
 		s.t.Fatal(err)
 	}
 	publish := r.IntN(3) > 0
-	if f.Release(publish); publish {
+	f.Release(publish)
+	if publish {
 		s.checkpoint = next
 	}
 }

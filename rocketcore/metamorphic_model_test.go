@@ -137,7 +137,8 @@ func (m *model) retain(policy func(message.Queue) RetentionPolicy) {
 			byAge = b.end()
 		}
 		for _, b := range q.live() {
-			if kept -= int64(b.size()); p.MaxBytes <= 0 || kept < p.MaxBytes {
+			kept -= int64(b.size())
+			if p.MaxBytes <= 0 || kept < p.MaxBytes {
 				break
 			}
 			bySize = b.end()

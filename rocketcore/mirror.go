@@ -31,7 +31,8 @@ func (s *Store) BeginMirror(ctx context.Context, generation uint64, queues []mes
 	errs := make([]error, len(queues))
 	for i, t := range tickets {
 		_, err := t.Wait(ctx)
-		if errs[i] = err; err != nil && err != ErrNotEmpty && err != ErrStaleMirror {
+		errs[i] = err
+		if err != nil && err != ErrNotEmpty && err != ErrStaleMirror {
 			return nil, fmt.Errorf("mirror queue %s: %w", queues[i], fromLog(err))
 		}
 	}

@@ -99,7 +99,8 @@ func (s *Store) Depart(ctx context.Context, q message.Queue, sealed QueueMove, r
 			bytes += 2 + len(records[n])
 		}
 		c := &state.ChangeMove{Queue: q, From: sealed, To: sealed, Records: records[:n]}
-		if records = records[n:]; len(records) == 0 {
+		records = records[n:]
+		if len(records) == 0 {
 			c.To.Phase = Departed
 		}
 		if _, err := s.run(ctx, c); err != nil {

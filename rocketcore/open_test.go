@@ -106,7 +106,8 @@ func readAll(t testing.TB, s *Store, q message.Queue, from message.Offset) []str
 				}
 			}
 		}
-		if from = r.Next; from >= r.End {
+		from = r.Next
+		if from >= r.End {
 			return out
 		}
 	}

@@ -186,12 +186,14 @@ func TestPacksFreeTheLog(t *testing.T) {
 		}
 		clock.skipTo(days(40)+1000, time.Sleep)
 		wantValues(t, s, q, "0=kept", "1=near", "2=half", "3=far")
-		if _, packs = round('c'); packs == 0 {
+		_, packs = round('c')
+		if packs == 0 {
 			t.Fatal("the pack went, and yet its records are kept")
 		}
 		clock.skipTo(days(150), time.Sleep)
 		round('d')
-		if _, packs = round('e'); packs != 0 {
+		_, packs = round('e')
+		if packs != 0 {
 			t.Errorf("%d packs are left, and nothing in them is kept", packs)
 		}
 		if left, err := cfg.FS.List("shard/1/merged"); err != nil || len(left) > 0 {

@@ -200,7 +200,8 @@ func (s *Store) readView(ctx context.Context, v view, from message.Offset, o Rea
 	memory.found = result.Batches
 	result.Next = p.next
 	if n := len(result.Batches); n < len(p.picked) {
-		if result.Next = from; n > 0 {
+		result.Next = from
+		if n > 0 {
 			result.Next = result.Batches[n-1].End()
 		}
 	}
@@ -244,7 +245,8 @@ func (p *picker) pick() error {
 // bound replaces unset limits with their defaults.
 func (p *picker) bound() {
 	o := &p.options
-	if o.MaxBytes = min(o.MaxBytes, p.store.options.ReadBytes); o.MaxBatches <= 0 {
+	o.MaxBytes = min(o.MaxBytes, p.store.options.ReadBytes)
+	if o.MaxBatches <= 0 {
 		o.MaxBatches = math.MaxInt
 	}
 	if o.MaxSkipped <= 0 {

@@ -50,7 +50,8 @@ func testStalledRead(t *testing.T, fs *vfs.Fault, name string, read func(context
 		errors.Is(err, ErrNotFound) {
 		t.Errorf("%s: %v, want only the context's error", name, err)
 	}
-	if synctest.Wait(); stalled.Load() != 1 { // the log would read a reported file to verify it
+	synctest.Wait()
+	if stalled.Load() != 1 { // the log would read a reported file to verify it
 		t.Errorf("%s: %d file reads, want 1", name, stalled.Load())
 	}
 	close(resume)

@@ -113,12 +113,14 @@ func (s *Store) endings(v *view, batches []Found) (ends []index.Ending, err erro
 		}
 		more := true
 		err := l.EachEnding(v.id, next, func(e *index.Ending) bool {
-			if more = len(open) > 0 || e.Last < end; !more {
+			more = len(open) > 0 || e.Last < end
+			if !more {
 				return false
 			}
 			next = e.Last + 1
 			last, known := open[e.Producer]
-			if known = known && last < e.Last; known {
+			known = known && last < e.Last
+			if known {
 				delete(open, e.Producer)
 			}
 			if known || e.Last < end {

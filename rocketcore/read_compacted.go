@@ -71,7 +71,8 @@ func (s *Store) readFiles(ctx context.Context, v *view, from message.Offset, o R
 			end = p.next
 			return false, nil
 		}
-		if p.next = f.End(); wanted {
+		p.next = f.End()
+		if wanted {
 			found = append(found, f)
 			p.took(f.Size, b.Records)
 		}
@@ -224,7 +225,8 @@ func (s *Store) lookupInFiles(ctx context.Context, p message.Position) (f Found,
 		}
 		known, _ := s.machine.queuesByID()
 		v, err := s.machine.view(known[id])
-		if ordinal = int(p - b.Position); err != nil || v.id != id || b.Base+int64(ordinal) < int64(v.local().start) {
+		ordinal = int(p - b.Position)
+		if err != nil || v.id != id || b.Base+int64(ordinal) < int64(v.local().start) {
 			break
 		}
 		l := loader{store: s, view: &v}

@@ -32,7 +32,8 @@ func (r *ReadResult) skipLost(end message.Offset, o *ReadOptions) (more bool) {
 		return false
 	}
 	last := r.Batches[len(r.Batches)-1]
-	if r.Batches = slices.DeleteFunc(r.Batches, lost); len(r.Batches) > 0 {
+	r.Batches = slices.DeleteFunc(r.Batches, lost)
+	if len(r.Batches) > 0 {
 		return false
 	}
 	if r.Next >= end && o.Isolation != ReadMessages {

@@ -52,7 +52,8 @@ func (s *Store) MirroredEpoch(q message.Queue, epoch int32) (e EpochEnd, ok bool
 		return e, false
 	}
 	e = EpochEnd{Epoch: m.Epochs[next-1].Epoch, Until: st.Mirrors.Until(q, st.Queues.Get(q))}
-	if e.End = e.Until; next < len(m.Epochs) {
+	e.End = e.Until
+	if next < len(m.Epochs) {
 		e.End = m.Epochs[next].Start
 	}
 	return e, true

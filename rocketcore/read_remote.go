@@ -135,7 +135,8 @@ func (r *remoteRead) take(in *tiered.Range, batches []tiered.Batch) bool {
 		if !more {
 			return false
 		}
-		if r.next = b.End(); !wanted {
+		r.next = b.End()
+		if !wanted {
 			continue
 		}
 		r.found = append(r.found, r.loader.remote(in, b))
@@ -178,7 +179,8 @@ func (l *loader) remote(in *tiered.Range, b *tiered.Batch) Found {
 		HasTagHash: b.HasTag, Size: b.Size, remote: true, aborted: b.Aborted,
 	}
 	if b.Prepared {
-		if f.Prepared, f.OriginalQueue = b.Origin, b.OriginalQueue; in.Adopted {
+		f.Prepared, f.OriginalQueue = b.Origin, b.OriginalQueue
+		if in.Adopted {
 			f.Prepared = f.Position
 		}
 	}
@@ -199,7 +201,8 @@ func (l *loader) remote(in *tiered.Range, b *tiered.Batch) Found {
 			return f
 		}
 	}
-	if f.Batch = l.copyOf(b.Batch); len(b.Attributes) > 0 {
+	f.Batch = l.copyOf(b.Batch)
+	if len(b.Attributes) > 0 {
 		f.Attributes = l.copyOf(b.Attributes)
 	}
 	return f

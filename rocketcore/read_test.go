@@ -148,7 +148,8 @@ func TestCorruptionErrorHasLocation(t *testing.T) {
 					}
 				}
 			}
-			if from = r.Next; err != nil {
+			from = r.Next
+			if err != nil {
 				var corrupt *CorruptError
 				if !errors.As(err, &corrupt) || corrupt.File != file || corrupt.Position > at ||
 					at-corrupt.Position > 1000 {

@@ -307,7 +307,8 @@ func (s *Store) keptBySize(v *view, limit int64) (message.Offset, error) {
 			rest += p.Bytes
 		}
 		for _, p := range parts {
-			if rest -= p.Bytes; rest < limit {
+			rest -= p.Bytes
+			if rest < limit {
 				return to, nil
 			}
 			to = min(message.Offset(p.To), v.logged)

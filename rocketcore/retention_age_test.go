@@ -221,7 +221,8 @@ func TestRetentionBySize(t *testing.T) {
 				mustAppend(t, s, sent{}.append(s.Now(), q))
 			}
 			b, err := s.Bounds(q)
-			if one = b.Bytes / 10; err != nil || one == 0 {
+			one = b.Bytes / 10
+			if err != nil || one == 0 {
 				t.Fatal(b, err)
 			}
 			if err := s.Retain(t.Context()); err != nil {

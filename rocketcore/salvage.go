@@ -170,7 +170,8 @@ func (s *salvager) Entry(e *raftlog.Entry) error {
 func (s *salvager) checkApplied(e *raftlog.Entry, results []any) error {
 	s.changed = s.changed || s.firstRebuilt > 0 && uint64(e.Index) >= s.firstRebuilt
 	for b := range state.Batches(e) {
-		if s.changed = s.changed || s.removed[b.At]; !s.changed {
+		s.changed = s.changed || s.removed[b.At]
+		if !s.changed {
 			continue
 		}
 		err, rejected := results[b.Command].(error)

@@ -256,7 +256,8 @@ func (s *salvager) storage(rows []row, time int64, stored func(*row) []byte) fun
 		r := &rows[i]
 		a, err := state.ReadAppend(stored(r))
 		if err != nil || a.Bytes() != r.Size || state.Corruption(a.Batch, r.Count) != "" {
-			if a = s.replacement(r, s.keys[r.queue], time); a.Lost {
+			a = s.replacement(r, s.keys[r.queue], time)
+			if a.Lost {
 				a.Batch.SetProducerID(state.UnknownProducer)
 			}
 		}
@@ -313,8 +314,9 @@ func (s *salvager) replacement(r *row, queue message.Queue, time int64) state.Ap
 		return a
 	}
 	if e := r.ending; e != nil {
-		if a.Batch = markerBatch(&TransactionEnd{ProducerID: e.Producer, Commit: !e.Aborted},
-			r.MaxTime); a.Bytes() == r.Size {
+		a.Batch = markerBatch(&TransactionEnd{ProducerID: e.Producer, Commit: !e.Aborted},
+			r.MaxTime)
+		if a.Bytes() == r.Size {
 			return a
 		}
 	}

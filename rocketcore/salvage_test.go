@@ -489,7 +489,8 @@ func TestSalvageSurvivesCrashes(t *testing.T) {
 			staged := vfs.NewStaged(fs, fs, "staging")
 			report, err := Salvage(staged, "shard", raftlog.SalvageOptions{})
 			must.OK(t, err)
-			if lost = report.Lost; step >= 0 {
+			lost = report.Lost
+			if step >= 0 {
 				last := slices.MaxFunc(fs.Ops(), func(a, b vfs.Op) int { return a.N - b.N })
 				fs.CrashAt(vfs.After(last.N + 1 + step))
 			}

@@ -238,7 +238,8 @@ func (s *script) append(w []string) raftlog.Command {
 	args := map[string]int64{"n": 1, "pid": -1, "time": s.time}
 	for _, word := range w[1:] {
 		name, value, _ := strings.Cut(word, "=")
-		if args[name] = 1; value != "" {
+		args[name] = 1
+		if value != "" {
 			args[name] = s.number(value)
 		}
 	}
@@ -274,7 +275,8 @@ func (s *script) freeze(publish bool) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if f.Release(publish); publish {
+	f.Release(publish)
+	if publish {
 		s.checkpoint = next
 	}
 }

@@ -83,7 +83,8 @@ func TestSlotMove(t *testing.T) {
 			must.OK(t, target.ChangeSlots(ctx, step))
 		}
 		must.OK(t, target.Close())
-		if target = openStore(t, targetConfig); target.Slots().Holds(moving) {
+		target = openStore(t, targetConfig)
+		if target.Slots().Holds(moving) {
 			t.Error("a restart has opened the slot")
 		}
 		must.OK(t, target.ChangeSlots(ctx, slotStep(OpenSlots, 8)))
@@ -95,7 +96,8 @@ func TestSlotMove(t *testing.T) {
 			t.Errorf("the coordinator epoch went from %d to %d", before, after)
 		}
 		got, _ := target.CommittedOffset(moving, q)
-		if got.CommitTime, got.Number = 0, 0; got != offset || !slices.Equal(recordKeys(target), slotKeys(moving)) {
+		got.CommitTime, got.Number = 0, 0
+		if got != offset || !slices.Equal(recordKeys(target), slotKeys(moving)) {
 			t.Errorf("the target has %+v and %v", got, recordKeys(target))
 		}
 		slices.Sort(stays)

@@ -213,7 +213,8 @@ type uploadFeed struct {
 }
 
 func (f *uploadFeed) stored(bytes int) {
-	if f.bytes += int64(bytes); f.bytes >= f.every && f.wake != nil {
+	f.bytes += int64(bytes)
+	if f.bytes >= f.every && f.wake != nil {
 		f.bytes = 0
 		f.wake.Notify()
 	}

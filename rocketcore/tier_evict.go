@@ -83,7 +83,8 @@ func (s *Store) planEvictions(ctx context.Context) (plan []eviction, failed erro
 		if err != nil && !errors.Is(err, ErrUnknownQueue) {
 			failed = cmp.Or(failed, fmt.Errorf("local retention of queue %s: %w", remote.Key, err))
 		}
-		if to = min(to, remote.Last().To); err == nil && from < to {
+		to = min(to, remote.Last().To)
+		if err == nil && from < to {
 			ranges := remote.From(from)
 			plan = append(plan, eviction{remote.Key, to, ranges[:len(ranges)-len(remote.From(to-1))+1]})
 		}

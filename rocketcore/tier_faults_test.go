@@ -32,7 +32,8 @@ func TestFailedUploadIsRepeatedUnderNewName(t *testing.T) {
 						if slices.Contains(names, name) {
 							w.Errorf("name %s is used twice", name)
 						}
-						if names = append(names, name); time.Now().Before(healthyAt) {
+						names = append(names, name)
+						if time.Now().Before(healthyAt) {
 							return behavior
 						}
 					}
@@ -74,7 +75,8 @@ func TestRetentionFreesDiskDuringOutage(t *testing.T) {
 		want, began := w.fill(s, q, 1), time.Now()
 		must.OK(w, s.Retain(w.Context()))
 		w.freeLog(s)
-		if w.wantRecords(s, q, want); time.Since(began) > time.Second || s.reader.Segments()[0].Sequence < 4 {
+		w.wantRecords(s, q, want)
+		if time.Since(began) > time.Second || s.reader.Segments()[0].Sequence < 4 {
 			w.Errorf("after %s the log starts with segment %d", time.Since(began), s.reader.Segments()[0].Sequence)
 		}
 	})
@@ -114,7 +116,8 @@ func TestNewLeaderContinuesAtTieredEnd(t *testing.T) {
 		}
 		w.offload(s)
 		must.OK(w, s.Retain(w.Context()))
-		if w.wantRecords(s, q, want); w.bucket.Requests("put") != uploaded+1 {
+		w.wantRecords(s, q, want)
+		if w.bucket.Requests("put") != uploaded+1 {
 			w.Errorf("the new leader made %d uploads, want 1", w.bucket.Requests("put")-uploaded)
 		}
 	})

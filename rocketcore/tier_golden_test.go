@@ -24,7 +24,8 @@ func goldenObject() ([]byte, []tiered.Placed) {
 		if i%2 == 0 {
 			w.Begin(q, b.Base, 1)
 		}
-		if w.Add(&b, false); i%2 == 1 {
+		w.Add(&b, false)
+		if i%2 == 1 {
 			w.End(b.End(), int64(i-1)*100, 200)
 		}
 	}

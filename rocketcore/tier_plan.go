@@ -101,7 +101,8 @@ func (s *Store) pendingOf(ctx context.Context, whole *view, policy *TierPolicy, 
 	}
 	if policy.CopyLag > 0 {
 		to, err := s.olderThan(ctx, v, now, policy.CopyLag, policy.CopyLagBytes)
-		if p.to = min(p.to, to); err != nil || p.from >= p.to {
+		p.to = min(p.to, to)
+		if err != nil || p.from >= p.to {
 			return p, err
 		}
 	}
@@ -133,7 +134,8 @@ func (s *Store) pendingOf(ctx context.Context, whole *view, policy *TierPolicy, 
 func (s *Store) olderThan(
 	ctx context.Context, v *view, now int64, age time.Duration, bytes int64,
 ) (to message.Offset, err error) {
-	if to = v.start; age > 0 {
+	to = v.start
+	if age > 0 {
 		if to, _, err = s.offsetAtStoreTime(ctx, v, now-age.Milliseconds()); err != nil {
 			return v.start, err
 		}

@@ -94,7 +94,8 @@ func (s *Store) rewriteObject(ctx context.Context, term uint64, reader *tiered.R
 	tier, prefix := s.cfg.Tier.Tier, s.cfg.Tier.Prefix()
 	// The target of a move adopts ranges as they were when it asked for them, so their objects must stay.
 	moving := func(r tiered.Placed) bool { return s.policyOf(r.Queue).Tier.Moving }
-	if ranges = slices.DeleteFunc(slices.Clone(ranges), moving); len(ranges) == 0 || prefix == "" {
+	ranges = slices.DeleteFunc(slices.Clone(ranges), moving)
+	if len(ranges) == 0 || prefix == "" {
 		return nil
 	}
 	if now, _ := s.Leadership(); now != term {

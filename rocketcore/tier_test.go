@@ -338,7 +338,8 @@ func TestRequestsGrowWithBytes(t *testing.T) {
 		for _, q := range queues {
 			mustAppend(w, s, Append{Queue: q, Batch: batchOf(1, "v")})
 		}
-		if bubble.Sleep(50 * time.Second); w.bucket.Requests("put") > 0 {
+		bubble.Sleep(50 * time.Second)
+		if w.bucket.Requests("put") > 0 {
 			w.Errorf("%d uploads before the records are due", w.bucket.Requests("put"))
 		}
 		bubble.Sleep(20 * time.Second)
@@ -390,13 +391,15 @@ func TestRetentionCoversBothTiers(t *testing.T) {
 		w.set(RetentionPolicy{MaxAge: 30 * time.Second, Tier: evictAll})
 		must.OK(w, s.Retain(w.Context()))
 		w.bucket.Inject(nil)
-		if w.wantRecords(s, q, want); objects() != all/2 {
+		w.wantRecords(s, q, want)
+		if objects() != all/2 {
 			w.Errorf("%d of %d objects are left, want half", objects(), all)
 		}
 		w.set(RetentionPolicy{MaxBytes: 40 << 10, Tier: evictAll})
 		must.OK(w, s.Retain(w.Context()))
 		b, _ := s.Bounds(q)
-		if w.wantRecords(s, q, want[b.Start-100:]); b.Bytes < 40<<10 || b.Bytes > 40<<10+testObjectBytes+2048 {
+		w.wantRecords(s, q, want[b.Start-100:])
+		if b.Bytes < 40<<10 || b.Bytes > 40<<10+testObjectBytes+2048 {
 			w.Errorf("size retention left %+v", b)
 		}
 		_, err := s.Trim(w.Context(), q, 195)
@@ -415,11 +418,13 @@ func TestCopyLagDelaysUpload(t *testing.T) {
 		s := w.open(vfs.NewMemory(), q)
 		w.set(RetentionPolicy{Tier: TierPolicy{Mode: TierOn, CopyLag: time.Hour}})
 		w.fill(s, q, 100)
-		if w.offload(s); w.tiers(s, q).RemoteEnd != 0 {
+		w.offload(s)
+		if w.tiers(s, q).RemoteEnd != 0 {
 			w.Errorf("young records were uploaded: %+v", w.tiers(s, q))
 		}
 		w.set(RetentionPolicy{Tier: TierPolicy{Mode: TierOn, CopyLag: time.Hour, CopyLagBytes: 50 << 10}})
-		if w.offload(s); w.tiers(s, q).RemoteEnd == 0 || w.tiers(s, q).RemoteEnd > 56 {
+		w.offload(s)
+		if w.tiers(s, q).RemoteEnd == 0 || w.tiers(s, q).RemoteEnd > 56 {
 			w.Errorf("with a lag of half the queue: %+v", w.tiers(s, q))
 		}
 	})
@@ -448,12 +453,14 @@ func TestDisablingDiscardsOnlyAfterConfirmation(t *testing.T) {
 		stale.Store(false)
 		w.set(RetentionPolicy{Tier: TierPolicy{Mode: TierOff}})
 		w.offload(s)
-		if w.wantRecords(s, q, want[50:]); w.tiers(s, q).RemoteEnd != 0 {
+		w.wantRecords(s, q, want[50:])
+		if w.tiers(s, q).RemoteEnd != 0 {
 			w.Errorf("after disabling: %+v", w.tiers(s, q))
 		}
 		w.set(RetentionPolicy{Tier: evictAll})
 		w.offload(s)
-		if w.wantRecords(s, q, want[50:]); w.tiers(s, q).LocalStart != 55 {
+		w.wantRecords(s, q, want[50:])
+		if w.tiers(s, q).LocalStart != 55 {
 			w.Errorf("after enabling again: %+v", w.tiers(s, q))
 		}
 	})

@@ -71,7 +71,8 @@ func (t *tiering) pace(ctx context.Context) {
 func (t *tiering) report(due int64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.due, t.failure = due, ""; err != nil {
+	t.due, t.failure = due, ""
+	if err != nil {
 		t.failure = err.Error()
 	}
 }
@@ -102,7 +103,8 @@ func (s *Store) Offload(ctx context.Context) error {
 			backlog, evictErr := s.evict(ctx)
 			more, err = more || backlog, errors.Join(err, evictErr)
 		}
-		if failed = cmp.Or(failed, u.unreadable); err != nil || !more {
+		failed = cmp.Or(failed, u.unreadable)
+		if err != nil || !more {
 			if err = errors.Join(err, failed); err == nil && u.prefix != "" {
 				plan.due = 0
 			}
@@ -193,12 +195,14 @@ func (u *uploadRound) upload(ranges []pendingRange) ([]pendingRange, error) {
 	s.tiering.track(name, u.term)
 	go func() { // run waits for it
 		err := tier.options.Store.Put(u.ctx, name, data)
-		if *buffer = data; err == nil {
+		*buffer = data
+		if err == nil {
 			tier.buffers.Put(buffer)
 		} else {
 			u.failed.Store(true)
 		}
-		if tier.uploads.Release(1); previous != nil {
+		tier.uploads.Release(1)
+		if previous != nil {
 			err = cmp.Or(<-previous, err)
 		}
 		if err = s.recordObject(u.ctx, name, command, err); err == nil {
@@ -267,7 +271,8 @@ func (b *objectBuilder) add(ctx context.Context, p *pendingRange) (err error) {
 		}
 		for i := 0; i < len(got.Batches) && more; i++ {
 			f := &got.Batches[i]
-			if more = f.BaseOffset < p.to && (!open || !b.full() && b.writer.Fits(f.Count, uint64(f.Term))); !more {
+			more = f.BaseOffset < p.to && (!open || !b.full() && b.writer.Fits(f.Count, uint64(f.Term)))
+			if !more {
 				break
 			}
 			if !open {
@@ -315,7 +320,8 @@ func (s *Store) readWithEndings(
 	if err != nil {
 		return got, nil, err
 	}
-	if v.end = v.stable; from < v.local().start {
+	v.end = v.stable
+	if from < v.local().start {
 		return got, nil, ErrOffsetOutOfRange
 	}
 	err = s.readView(ctx, v, from, ReadOptions{MaxBytes: s.cfg.Tier.blockBytes(), MinOne: true}, &got)
@@ -324,7 +330,8 @@ func (s *Store) readWithEndings(
 		ends, err = s.endings(&v, got.Batches[first:])
 	}
 	if err != nil {
-		if got.Release(); s.machine.moved(&v, from) {
+		got.Release()
+		if s.machine.moved(&v, from) {
 			err = ErrOffsetOutOfRange // the next round plans again
 		}
 	}

@@ -178,7 +178,8 @@ func (s *Store) takeDue(until int64) (parts [][]wheel.Row) {
 		if r == nil || r.Due > until {
 			return parts
 		}
-		if records += int(r.Count); records > fireItems {
+		records += int(r.Count)
+		if records > fireItems {
 			if len(parts) == fireCommands {
 				return parts
 			}

@@ -322,7 +322,8 @@ func TestHalfMessagesAtRandom(t *testing.T) {
 				}
 			}
 			for range 500 {
-				switch step(); r.IntN(25) {
+				step()
+				switch r.IntN(25) {
 				case 0:
 					w.roll()
 				case 1:

@@ -127,7 +127,8 @@ func (v *indexVerifier) begin(sequence uint64) {
 	v.references = map[uint64]indexed{}
 	v.keysOf = v.openKeys(sequence)
 	n := index.Name{Number: sequence}
-	if v.sidecar = v.present[n]; !v.sidecar {
+	v.sidecar = v.present[n]
+	if !v.sidecar {
 		v.report.Missing++
 		clear(v.ends) // the segment's offsets are unknown
 		return

@@ -133,7 +133,8 @@ type batchLocation struct {
 
 // resolve finds the location of the batch's bytes.
 func (s *Store) resolve(p *batchLocation) error {
-	if p.sequence = p.leaf.Sequence(); !p.Refers {
+	p.sequence = p.leaf.Sequence()
+	if !p.Refers {
 		return nil
 	}
 	r, ok, err := p.leaf.Ref(p.At())

@@ -156,7 +156,8 @@ func (m *machine) wake(id uint64, woken []*waiter) []*waiter {
 		next := w.next
 		last = w == tail
 		if q == nil || m.arrived(q, w) {
-			if m.unlink(w); w.notify != nil {
+			m.unlink(w)
+			if w.notify != nil {
 				w.signal()
 			} else {
 				woken = append(woken, w)
@@ -176,7 +177,8 @@ func (m *machine) wakeAll() {
 			if next == first {
 				next = nil
 			}
-			if w.queue, w.prev, w.next = 0, nil, nil; w.notify != nil {
+			w.queue, w.prev, w.next = 0, nil, nil
+			if w.notify != nil {
 				w.signal()
 			} else {
 				close(w.ready)

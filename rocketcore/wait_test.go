@@ -48,7 +48,8 @@ func TestArrivals(t *testing.T) {
 		if ready(c) != step.at {
 			t.Errorf("%s: ready beforehand: %t", step.name, !step.at)
 		}
-		if s.line(step.do); ready(c) != step.then {
+		s.line(step.do)
+		if ready(c) != step.then {
 			t.Errorf("%s: ready afterwards: %t", step.name, !step.then)
 		}
 	}
@@ -60,7 +61,8 @@ func TestArrivals(t *testing.T) {
 	left := 0
 	for _, first := range s.store.machine.waiters {
 		for w := first; ; w = w.next {
-			if left++; w.next == first {
+			left++
+			if w.next == first {
 				break
 			}
 		}
@@ -104,7 +106,8 @@ func TestWatches(t *testing.T) {
 	if rung() || which() != "" {
 		t.Fatal("it rang for nothing")
 	}
-	if s.line("append 1/0 n=1"); !rung() || which() != "03" {
+	s.line("append 1/0 n=1")
+	if !rung() || which() != "03" {
 		t.Errorf("rang: %s", which())
 	}
 	s.store.Watch(&watches[0], bell, names[0], 1, ReadUncommitted)
@@ -114,22 +117,27 @@ func TestWatches(t *testing.T) {
 	}
 	watches[1].Stop()
 	watches[1].Stop()
-	if s.line("append 1/1 n=1"); rung() || which() != "3" {
+	s.line("append 1/1 n=1")
+	if rung() || which() != "3" {
 		t.Errorf("a stopped watch rang: %s", which())
 	}
 	s.line("append 1/2 n=1")
-	if s.line("append 1/0 n=1"); !rung() || rung() || which() != "023" {
+	s.line("append 1/0 n=1")
+	if !rung() || rung() || which() != "023" {
 		t.Errorf("rang: %s", which())
 	}
 	s.store.Watch(&watches[0], bell, names[0], 99, ReadUncommitted)
 	s.store.Watch(&watches[1], bell, names[0], 99, ReadUncommitted)
-	if s.line("delete 1/0"); !rung() || which() != "0123" {
+	s.line("delete 1/0")
+	if !rung() || which() != "0123" {
 		t.Errorf("deletion rang: %s", which())
 	}
-	if s.store.Watch(&watches[2], bell, names[2], 99, ReadUncommitted); len(s.store.machine.waiters) != 1 {
+	s.store.Watch(&watches[2], bell, names[2], 99, ReadUncommitted)
+	if len(s.store.machine.waiters) != 1 {
 		t.Errorf("%d queues are waited for", len(s.store.machine.waiters))
 	}
-	if s.store.machine.close(); !rung() || len(s.store.machine.waiters) != 0 {
+	s.store.machine.close()
+	if !rung() || len(s.store.machine.waiters) != 0 {
 		t.Error("the end rang nothing")
 	}
 }

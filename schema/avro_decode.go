@@ -74,7 +74,8 @@ func decodeAvro(t *avroType, data []byte, limit int) ([]byte, error) {
 }
 
 func (d *avroDecoder) fail(err error) {
-	if d.in = nil; d.err == nil {
+	d.in = nil
+	if d.err == nil {
 		d.err = err
 	}
 }
@@ -128,7 +129,8 @@ func (d *avroDecoder) value(t *avroType, depth int) {
 		}
 	case "int", "long":
 		n := d.long()
-		if d.out = strconv.AppendInt(d.out, n, 10); t.kind == "int" && n != int64(int32(n)) {
+		d.out = strconv.AppendInt(d.out, n, 10)
+		if t.kind == "int" && n != int64(int32(n)) {
 			d.fail(fmt.Errorf("%d is out of range for int", n))
 		}
 	case "float":
@@ -194,7 +196,8 @@ func (d *avroDecoder) blocks(t *avroType, depth int) {
 			count, _ = -count, d.long()
 		}
 		for ; count != 0 && d.err == nil; count, first = count-1, false {
-			if d.separate(first); t.kind == "map" {
+			d.separate(first)
+			if t.kind == "map" {
 				d.text()
 				d.out = append(d.out, ':')
 			}
@@ -206,7 +209,8 @@ func (d *avroDecoder) blocks(t *avroType, depth int) {
 
 func (d *avroDecoder) text() {
 	data := d.take(d.long())
-	if d.out = appendValue(d.out, string(data)); !utf8.Valid(data) {
+	d.out = appendValue(d.out, string(data))
+	if !utf8.Valid(data) {
 		d.fail(errors.New("a string is not valid UTF-8"))
 	}
 }

@@ -74,7 +74,8 @@ func (e *avroEncoder) text(s string) {
 }
 
 func (e *avroEncoder) value(t *avroType, value any, depth int) error {
-	if e.steps--; e.steps < 0 || depth > maxDepth { // a default can refer to itself
+	e.steps--
+	if e.steps < 0 || depth > maxDepth { // a default can refer to itself
 		return errTooComplex
 	}
 	if !e.inDefault {
@@ -190,13 +191,15 @@ func (e *avroEncoder) record(t *avroType, o *object, depth int) error {
 		value, given := o.values[f.name]
 		outer := e.inDefault
 		if !given {
-			if value, e.inDefault = f.source.values["default"]; !e.inDefault {
+			value, e.inDefault = f.source.values["default"]
+			if !e.inDefault {
 				e.inDefault = outer
 				return inField(f.name, errors.New("the field is missing and has no default"))
 			}
 		}
 		err := e.value(f.of, value, depth+1)
-		if e.inDefault = outer; err != nil {
+		e.inDefault = outer
+		if err != nil {
 			return inField(f.name, err)
 		}
 	}
@@ -249,7 +252,8 @@ func (e *avroEncoder) number(t *avroType, value any) error {
 	}
 	if t.kind == "int" || t.kind == "long" {
 		n, err := strconv.ParseInt(string(text), 10, bits)
-		if e.out = binary.AppendVarint(e.out, n); err != nil {
+		e.out = binary.AppendVarint(e.out, n)
+		if err != nil {
 			return mismatch(t.kind, value)
 		}
 		return nil
@@ -302,7 +306,8 @@ func decimalBytes(t *avroType, scale int, value any) ([]byte, error) {
 	if int64(digits) > precision || size > maxDecimalBytes || t.kind == "fixed" && int64(size) > t.size {
 		return nil, mismatch(fmt.Sprintf("a number with at most %d digits", precision), value)
 	}
-	if size = max(size, int(t.size)); n.Sign() < 0 {
+	size = max(size, int(t.size))
+	if n.Sign() < 0 {
 		n.Add(n, new(big.Int).Lsh(big.NewInt(1), uint(8*size)))
 	}
 	return n.FillBytes(make([]byte, size)), nil

@@ -65,7 +65,8 @@ func (p *avroPrinter) document(t *avroType, space string) any {
 	if t.element != nil {
 		o.set(avroElements[t.kind], p.document(t.element, space))
 	}
-	if p.addProperties(o, t.source, avroReserved); len(o.keys) == 1 {
+	p.addProperties(o, t.source, avroReserved)
+	if len(o.keys) == 1 {
 		return t.kind
 	}
 	return o

@@ -54,7 +54,8 @@ func blankComments(text string) string {
 		case rest[0] == '"' || rest[0] == '\'':
 			i = endOfString(text, i)
 		case strings.HasPrefix(rest, "//"):
-			if end = len(text); strings.Contains(rest, "\n") {
+			end = len(text)
+			if strings.Contains(rest, "\n") {
 				end = i + strings.IndexByte(rest, '\n')
 			}
 		case strings.HasPrefix(rest, "/*"):

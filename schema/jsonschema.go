@@ -113,7 +113,8 @@ func (l *jsonLoader) parse(address, text string) (any, error) {
 	}
 	value, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
 	l.pathBytes += len(text) // one reference can be loaded under many addresses
-	switch l.measure(value, len(address)); {
+	l.measure(value, len(address))
+	switch {
 	case l.objects > maxJSONObjects:
 		return nil, fmt.Errorf("the schema and its references have more than %d subschemas", maxJSONObjects)
 	case l.pathBytes > maxJSONPathBytes:

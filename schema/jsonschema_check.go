@@ -172,7 +172,8 @@ func covers(c *jsonPairs, readers []*node, partitions [][]*node) []Finding {
 func (j *jsonCheck) matches(c *jsonPairs, expression, name string) bool {
 	p, known := j.patterns[expression]
 	if !known && c.charge(len(expression)) {
-		if p, _ = pattern.Compile("(?s:.*)(?:" + expression + ")(?s:.*)"); p != nil {
+		p, _ = pattern.Compile("(?s:.*)(?:" + expression + ")(?s:.*)")
+		if p != nil {
 			c.charge(p.Bytes() / 8)
 		}
 		j.patterns[expression] = p

@@ -11,7 +11,8 @@ import (
 type stepCounter struct{ left int }
 
 func (c *stepCounter) Validate(*jsonschema.ValidatorContext, any) {
-	if c.left--; c.left < 0 {
+	c.left--
+	if c.left < 0 {
 		panic(errTooComplex)
 	}
 }

@@ -147,7 +147,8 @@ func breadth(s *node) int {
 }
 
 func (k *keywords) constants(r, w *constantSet) {
-	if k.require(r == nil || w != nil, "enum or const"); r == nil || w == nil {
+	k.require(r == nil || w != nil, "enum or const")
+	if r == nil || w == nil {
 		return
 	}
 	for _, value := range w.list {

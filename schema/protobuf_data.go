@@ -173,7 +173,8 @@ func (b *protoBudget) message(m pb.MessageDescriptor, data []byte, depth int) er
 		}
 		_, _, tagSize := protowire.ConsumeTag(data)
 		content := data[tagSize:size]
-		switch data = data[size:]; wireType {
+		data = data[size:]
+		switch wireType {
 		case protowire.BytesType:
 			content, _ = protowire.ConsumeBytes(content)
 			if number < 3 {

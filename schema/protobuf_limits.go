@@ -49,7 +49,8 @@ func (s *protoSize) addText(text string) error {
 			lastWord, s.longestName = word, max(s.longestName, word)
 			continue
 		}
-		switch word = 0; c {
+		word = 0
+		switch c {
 		case '"', '\'':
 			i = endOfString(text, i)
 		case '.': // an option's name can be a path into nested messages
@@ -86,7 +87,8 @@ func (s *protoSize) addMessage(m pb.Message, scope int) {
 	}
 	m.Range(func(f pb.FieldDescriptor, v pb.Value) bool {
 		for i := 0; f.IsList() && i < v.List().Len(); i++ {
-			if s.declare(scope); f.Message() != nil {
+			s.declare(scope)
+			if f.Message() != nil {
 				s.addMessage(v.List().Get(i).Message(), scope)
 			}
 		}

@@ -143,7 +143,8 @@ func (s *Schema) NewEncoder(id int, message string) (e *Encoder, err error) {
 
 // Encode accepts the JSON that Decode returns.
 func (e *Encoder) Encode(text []byte) ([]byte, error) {
-	if text = bytes.TrimPrefix(text, []byte("\uFEFF")); !utf8.Valid(text) {
+	text = bytes.TrimPrefix(text, []byte("\uFEFF"))
+	if !utf8.Valid(text) {
 		return nil, errors.New("the JSON is not valid UTF-8")
 	}
 	return e.encode(append(make([]byte, 0, len(e.prefix)+len(text)), e.prefix...), text)

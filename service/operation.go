@@ -71,7 +71,8 @@ func (o *Operation[T, P, Result]) Start(r P) Wait[Result] {
 	if meter == nil {
 		return wait
 	}
-	if meter.Worked(time.Since(began)); o.produced != nil {
+	meter.Worked(time.Since(began))
+	if o.produced != nil {
 		meter.Produced(o.produced(r))
 	}
 	return func(ctx context.Context) (Result, error) { return metered(ctx, meter, wait, pollOf(r)) }

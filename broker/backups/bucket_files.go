@@ -69,7 +69,8 @@ func (b *bucketFiles) verify(f *File, check func() error) (uint32, error) {
 func checkParts(f *File) error {
 	var sizes []int
 	for _, size := range f.partRanges {
-		if sizes = append(sizes, size); len(sizes) > len(f.Parts) {
+		sizes = append(sizes, size)
+		if len(sizes) > len(f.Parts) {
 			break
 		}
 	}

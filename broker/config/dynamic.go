@@ -122,7 +122,8 @@ func (o Options) Reloaded(read *Options) (_ Options, later []string, _ error) {
 			}
 		}
 		if !s.Static {
-			if delete(o.Given, s.Name); read.Given[s.Name] != "" {
+			delete(o.Given, s.Name)
+			if read.Given[s.Name] != "" {
 				o.Given[s.Name] = read.Given[s.Name]
 			}
 		}

@@ -160,7 +160,8 @@ func isHost(host string) bool { return !strings.ContainsAny(host, " \t#/") }
 func split(list string) []string {
 	var items []string
 	for item := range strings.SplitSeq(list, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}

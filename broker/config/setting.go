@@ -207,7 +207,8 @@ func (s *Setting) OtherNames() []string {
 
 // Check validates a value and returns its canonical form. by is the alias under which it was given, or nil.
 func (s *Setting) Check(text string, by *Alias) (string, error) {
-	if text = strings.TrimSpace(text); !isText(text) {
+	text = strings.TrimSpace(text)
+	if !isText(text) {
 		return "", fmt.Errorf("%q is not valid UTF-8", text)
 	}
 	switch s.Type() {
@@ -242,7 +243,8 @@ func isText(value string) bool {
 
 // checkBool also accepts the common YAML spellings of true and false.
 func checkBool(text string) (string, error) {
-	switch text = strings.ToLower(text); text {
+	text = strings.ToLower(text)
+	switch text {
 	case "yes", "y", "on", "enable", "enabled":
 		return "true", nil
 	case "no", "n", "off", "disable", "disabled":

@@ -46,7 +46,8 @@ func (s *Collector) nodeStats() NodeStats {
 		n.Delayed, n.HalfMessages = n.Delayed+store.Pending(), n.HalfMessages+int64(store.PreparedCount())
 	}
 	var growth float64
-	if n.Rates, growth = s.history.rates(); growth > 0 && disk.Total > 0 {
+	n.Rates, growth = s.history.rates()
+	if growth > 0 && disk.Total > 0 {
 		n.DiskDaysLeft = float64(disk.Writable) / growth / (24 * time.Hour).Seconds()
 	}
 	return n

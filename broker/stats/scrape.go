@@ -114,7 +114,8 @@ func (c *scrape) cluster() {
 		}
 		if here && store.Log().IsLeader() {
 			led += queues
-			if c.sync[s.ID] = len(c.img.InSync(s)); c.sync[s.ID] < len(s.Replicas) {
+			c.sync[s.ID] = len(c.img.InSync(s))
+			if c.sync[s.ID] < len(s.Replicas) {
 				under += queues
 			}
 		}

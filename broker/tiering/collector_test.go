@@ -146,12 +146,14 @@ func TestHoldKeepsObjectsUntilItExpires(t *testing.T) {
 			must.OK(w, Hold(w.Context(), &w.bucket, HoldName("new", until, time.Time{}), map[string]bool{name: true}))
 		}
 		w.options.Schedule.Enabled = true
-		if w.sweep(9, "new/a new/b"); w.bucket.Requests("get") > 2 {
+		w.sweep(9, "new/a new/b")
+		if w.bucket.Requests("get") > 2 {
 			w.Errorf("the two holds were read %d times", w.bucket.Requests("get"))
 		}
 		w.sweep(20, "new/b")
 		w.options.Schedule.Enabled = false
-		if w.sweep(1, ""); len(w.bucket.Objects()) != 2 {
+		w.sweep(1, "")
+		if len(w.bucket.Objects()) != 2 {
 			w.Errorf("more than the heartbeats are left: %v", slices.Collect(maps.Keys(w.bucket.Objects())))
 		}
 		w.put("new/d")

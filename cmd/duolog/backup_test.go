@@ -224,7 +224,8 @@ func TestBackupVerifies(t *testing.T) {
 		clear(b.files[name][700_000:704_096])
 		made, _ := backUp(t, t.TempDir(), bootstrap, "--retry-for", "0")
 		repaired, err := os.ReadFile(filepath.Join(made.Directory, name))
-		if must.OK(t, err); !bytes.Contains(repaired, []byte(numbered(10))) {
+		must.OK(t, err)
+		if !bytes.Contains(repaired, []byte(numbered(10))) {
 			t.Error("the mended segment lacks a record")
 		}
 	})

@@ -229,7 +229,8 @@ func (b *benchFlags) listenerAddress(ctx context.Context) (string, error) {
 	case e.Protocol == "" && wanted == wire.MQTT && b.options["bootstrap"] == "":
 		other = defaultAddresses.mqtt
 	case e.Protocol != "":
-		if other, _ = e.find(ctx, wanted); other == "" {
+		other, _ = e.find(ctx, wanted)
+		if other == "" {
 			return "", e.lacks(wanted)
 		}
 	case wanted == wire.Kafka: // perhaps the RocketMQ listener of an older node

@@ -43,7 +43,8 @@ func TestBench(t *testing.T) {
 	}
 	for _, address := range [][]string{kafka, rocketmq} {
 		before := written
-		if produce(with(address, "--time", "1h", "--clients", "2", "--records", "9")...); written != before+9 {
+		produce(with(address, "--time", "1h", "--clients", "2", "--records", "9")...)
+		if written != before+9 {
 			t.Errorf("%v: %d records were written, want 9", address, written-before)
 		}
 	}

@@ -54,7 +54,8 @@ func (d *dial) connect(ctx context.Context) (*admin.Client, error) {
 	}
 	address := e.address
 	if e.Listeners != nil {
-		if address, _ = e.find(ctx, wire.Kafka); address == "" {
+		address, _ = e.find(ctx, wire.Kafka)
+		if address == "" {
 			return nil, e.lacks(wire.Kafka)
 		}
 	}
@@ -86,7 +87,8 @@ func (d *dial) connectRocketMQ(ctx context.Context) (*rocketclient.Client, error
 	if e.Protocol != "" && e.Protocol != wire.RocketMQ {
 		// Every user can authenticate with SASL, but only some can sign RocketMQ requests.
 		kafka, exact := e.find(ctx, wire.Kafka)
-		if address, _ = e.find(ctx, wire.RocketMQ); exact || address == "" && kafka != "" {
+		address, _ = e.find(ctx, wire.RocketMQ)
+		if exact || address == "" && kafka != "" {
 			return d.tunnel(ctx, e, kafka)
 		} else if address == "" {
 			return nil, e.lacks(wire.RocketMQ)

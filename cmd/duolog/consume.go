@@ -103,7 +103,8 @@ func (c *consumeFlags) check(cmd *cobra.Command) (err error) {
 			return fmt.Errorf("%w: --%s cannot be combined with --%s", errUsage, both[0], both[1])
 		}
 	}
-	if o.Tag, o.SQL, o.AtEnd = c.tag, c.filter, o.AtEnd || !c.follow; given("records") {
+	o.Tag, o.SQL, o.AtEnd = c.tag, c.filter, o.AtEnd || !c.follow
+	if given("records") {
 		o.Count = c.records
 	}
 	if given("end-offset") {
@@ -161,7 +162,8 @@ func (c *consumeFlags) run(cmd *cobra.Command, topic string) error {
 		}).stop()
 	}
 	write := func(w *bufio.Writer, m *client.Message, decoded *admin.Decoded) error {
-		if printed.Add(1); c.output == "json" {
+		printed.Add(1)
+		if c.output == "json" {
 			exported := admin.Export(m)
 			exported.Decoded = decoded
 			return writeJSON(w, exported, "")

@@ -53,9 +53,11 @@ func (f *messageFormat) append(b []byte, m *client.Message, decoded *admin.Decod
 	key, value := decoded.Parts()
 	r.Key, r.Value = key.Or(r.Key), value.Or(r.Value) // a size is that of the printed data
 	for _, part := range f.parts {
-		switch b = append(b, part.literal...); part.verb {
+		b = append(b, part.literal...)
+		switch part.verb {
 		case 'v', 's':
-			if b = f.appendData(b, r.Value); r.Value == nil {
+			b = f.appendData(b, r.Value)
+			if r.Value == nil {
 				b = append(b, f.null...)
 			}
 		case 'V', 'S':
@@ -98,7 +100,8 @@ func (f *messageFormat) appendHeaders(b []byte, headers []message.Header) []byte
 		if i > 0 {
 			b = append(b, ',')
 		}
-		if b = f.appendData(b, []byte(h.Key)); h.Value != nil {
+		b = f.appendData(b, []byte(h.Key))
+		if h.Value != nil {
 			b = f.appendData(append(b, '='), h.Value)
 		}
 	}

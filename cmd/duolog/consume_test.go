@@ -70,7 +70,8 @@ func TestConsume(t *testing.T) {
 		`-p 0 --count 1 -F %T,%d\n`: "1700000000000,2023-11-14T22:13:20.000Z",
 	} {
 		got := strings.Split(strings.TrimSuffix(v.ok(strings.Fields("consume orders "+flags)...), "\n"), "\n")
-		if slices.Sort(got); strings.Join(got, "|") != want {
+		slices.Sort(got)
+		if strings.Join(got, "|") != want {
 			t.Errorf("%s: %q, want %q", flags, got, want)
 		}
 	}

@@ -333,7 +333,8 @@ func (d *doctor) checkLag(ctx context.Context, c *admin.Client) {
 		for _, p := range described.Offsets {
 			lag, hasCommitted = lag+p.Lag, hasCommitted || p.Committed >= 0
 		}
-		if total += lag; lag > behind {
+		total += lag
+		if lag > behind {
 			behind, worst = lag, g.Name
 		}
 		if lag > 0 && len(described.Members) == 0 {

@@ -46,7 +46,8 @@ func (d *doctor) classifyNodes(now *clusterState, nodes []admin.Node, topics []a
 	}
 	down, fenced := inactiveVoters(&now.quorum), map[int32]bool{}
 	for _, n := range nodes {
-		if fenced[n.ID] = n.Hidden; n.Hidden && !members[n.ID].Active {
+		fenced[n.ID] = n.Hidden
+		if n.Hidden && !members[n.ID].Active {
 			down = append(down, n.ID)
 		}
 	}
@@ -54,7 +55,8 @@ func (d *doctor) classifyNodes(now *clusterState, nodes []admin.Node, topics []a
 	for _, t := range topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			if now.all++; !p.Writable() {
+			now.all++
+			if !p.Writable() {
 				now.closed++
 			}
 			for _, r := range p.Replicas {

@@ -172,7 +172,8 @@ func writeRecords(t *testing.T, out io.Writer, address string, topic *admin.Topi
 		fetches := c.PollFetches(ctx)
 		must.OK(t, fetches.Err())
 		fetches.EachRecord(func(r *kgo.Record) {
-			if missing--; string(r.Key) == "late-2" {
+			missing--
+			if string(r.Key) == "late-2" {
 				return
 			}
 			fmt.Fprintf(out, "record %s/%d@%d %d %s %d:%08x %t", r.Topic, r.Partition, r.Offset,

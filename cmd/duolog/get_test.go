@@ -111,10 +111,12 @@ func TestGet(t *testing.T) {
 			t.Errorf("text has no %q: %s", want, text)
 		}
 	}
-	if get("orders", "--time", "1h"); len(found) != 3 {
+	get("orders", "--time", "1h")
+	if len(found) != 3 {
 		t.Errorf("since an hour ago there are %+v", found)
 	}
-	if get("orders", "--time", "1h", "--limit", "2"); len(found) != 2 {
+	get("orders", "--time", "1h", "--limit", "2")
+	if len(found) != 2 {
 		t.Errorf("the first two are %+v", found)
 	}
 	v.fails(1, "no message stored at or after 2100-01-01", "get", "orders", "--time", "2100-01-01T00:00:00Z")

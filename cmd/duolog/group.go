@@ -100,7 +100,8 @@ func describeAll(
 		running.Go(func() {
 			defer func() { <-slots }()
 			g, err := c.DescribeGroup(ctx, groups[i].Name)
-			if errs[i] = err; err == nil {
+			errs[i] = err
+			if err == nil {
 				groups[i] = listedGroup{g.Group, &g}
 			}
 		})
@@ -111,7 +112,8 @@ func describeAll(
 		if errors.Is(errs[i], kerr.GroupIDNotFound) {
 			continue
 		}
-		if remaining = append(remaining, g); errs[i] != nil && failure == nil {
+		remaining = append(remaining, g)
+		if errs[i] != nil && failure == nil {
 			failure = fmt.Errorf("group %q: %w", g.Name, errs[i])
 		}
 	}

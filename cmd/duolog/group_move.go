@@ -32,7 +32,8 @@ it. The balancer then moves other slots to keep their number even. duolog node r
 				} else {
 					moved, err = c.MoveCoordinator(ctx, args[0], shard)
 				}
-				switch started = started || err == nil; {
+				started = started || err == nil
+				switch {
 				case err != nil:
 					return "", err
 				case moved.Moving:

@@ -33,7 +33,8 @@ func TestBackupDuringGroupMove(t *testing.T) {
 		a := <-address
 		steps = append(steps, step)
 		succeed("backup", filepath.Join(dir, step), "-b", a)
-		if address <- a; step == "finish" {
+		address <- a
+		if step == "finish" {
 			close(finished)
 		}
 	}

@@ -11,23 +11,28 @@ func TestHealth(t *testing.T) {
 	if code != 0 || stdout == "" {
 		t.Errorf("a node that is ready: exit %d, %q, %q", code, stdout, stderr)
 	}
-	if _, stdout, _ = command(t, "health", "--http", n.addresses["HTTP"], "-o", "json"); !strings.Contains(stdout,
+	_, stdout, _ = command(t, "health", "--http", n.addresses["HTTP"], "-o", "json")
+	if !strings.Contains(stdout,
 		`"ready": true`) {
 		t.Errorf("as JSON it is %q", stdout)
 	}
-	if code, stdout, _ = command(t, "health", "--http", "127.0.0.1:1", "-o", "json"); code != 1 ||
+	code, stdout, _ = command(t, "health", "--http", "127.0.0.1:1", "-o", "json")
+	if code != 1 ||
 		!strings.Contains(stdout, `"ready": false`) {
 		t.Errorf("nothing there, as JSON: exit %d, %q", code, stdout)
 	}
-	if code, _, stderr = command(t, "health", "--http", "127.0.0.1:1"); code != 1 ||
+	code, _, stderr = command(t, "health", "--http", "127.0.0.1:1")
+	if code != 1 ||
 		!strings.Contains(stderr, "cannot reach a node at 127.0.0.1:1 (--http)") {
 		t.Errorf("nothing there: exit %d, %q", code, stderr)
 	}
-	if code, _, stderr = command(t, "health", "--http", "not an address"); code != 2 ||
+	code, _, stderr = command(t, "health", "--http", "not an address")
+	if code != 2 ||
 		!strings.Contains(stderr, "--http") {
 		t.Errorf("no address: exit %d, %q", code, stderr)
 	}
-	if code, _, stderr = command(t, "health", "--http", n.addresses["PLAINTEXT"]); code != 1 {
+	code, _, stderr = command(t, "health", "--http", n.addresses["PLAINTEXT"])
+	if code != 1 {
 		t.Errorf("another listener: exit %d, %q", code, stderr)
 	}
 }

@@ -182,7 +182,8 @@ func (l *logs) verifyOne(out *printer, name string) (int, error) {
 	}
 	bytes, packs := int64(0), 0
 	for _, s := range r.Segments {
-		if bytes += s.Bytes; s.Packed {
+		bytes += s.Bytes
+		if s.Packed {
 			packs++
 		}
 	}

@@ -264,7 +264,8 @@ func (r *repair) print(out writer, report *repairReport) error {
 	}
 	repaired := false
 	for _, l := range report.Logs {
-		if repaired = repaired || l.Error == ""; l.Error != "" {
+		repaired = repaired || l.Error == ""
+		if l.Error != "" {
 			fmt.Fprintf(out, "%s cannot be repaired and is unchanged: %s\n", l.Log, text.Escape(l.Error))
 		}
 		for _, note := range l.Notes {

@@ -77,14 +77,16 @@ func sourceOf(cmd *cobra.Command) (*mirrorapi.Source, error) {
 		}
 	}
 	for option, to := range map[string]*string{"tls-ca": &s.CA, "tls-cert": &s.Certificate, "tls-key": &s.Key} {
-		if *to = o[option+"-pem"]; o[option] == "" {
+		*to = o[option+"-pem"]
+		if o[option] == "" {
 			continue
 		}
 		content, isPEM, err := readCredential(o[option])
 		if err != nil {
 			return nil, fmt.Errorf("%w: --%s%s: %w", errUsage, sourcePrefix, option, err)
 		}
-		if *to = content; !isPEM {
+		*to = content
+		if !isPEM {
 			*to = base64.StdEncoding.EncodeToString([]byte(content))
 		}
 	}

@@ -77,7 +77,8 @@ func TestMQTTCommands(t *testing.T) {
 
 func TestDoctorComparesMQTTRules(t *testing.T) {
 	d := &doctor{nodeSettings: map[int32]map[string]string{1: {"mqtt.topic.rules": "a/#=a"}, 2: {}, 3: {}}}
-	if d.compareMQTT(); len(d.findings) != 1 || !strings.Contains(d.findings[0].Message, `"a/#=a" on node 1`) {
+	d.compareMQTT()
+	if len(d.findings) != 1 || !strings.Contains(d.findings[0].Message, `"a/#=a" on node 1`) {
 		t.Errorf("findings are %+v, want one about the differing rules", d.findings)
 	}
 }

@@ -61,7 +61,8 @@ func listNodes(ctx context.Context, c *admin.Client) ([]listedNode, error) {
 	listed := make([]listedNode, len(nodes))
 	var probes sync.WaitGroup
 	for i, n := range nodes {
-		if listed[i].Node = n; n.Host != "" {
+		listed[i].Node = n
+		if n.Host != "" {
 			probes.Go(func() { listed[i].Reachable = new(accepts(ctx, listed[i].address())) })
 		}
 	}

@@ -136,7 +136,8 @@ func (p *plainACL) parseAccount(n *yaml.Node) error {
 		return p.errorAt(n, "duplicate account %q", a.AccessKey)
 	}
 	if flag := fields.take("admin"); !isEmptyNode(flag) {
-		if a.Admin = strings.EqualFold(flag.Value, "true"); !a.Admin && !strings.EqualFold(flag.Value, "false") &&
+		a.Admin = strings.EqualFold(flag.Value, "true")
+		if !a.Admin && !strings.EqualFold(flag.Value, "false") &&
 			flag.Decode(&a.Admin) != nil {
 			return p.errorAt(flag, "admin must be true or false")
 		}
@@ -187,7 +188,8 @@ func (p *plainACL) permissions(fields yamlFields, defaultField, listField string
 	valid := []string{"DENY", "PUB", "SUB", "PUB|SUB", "SUB|PUB", "ANY"}
 	const choices = "DENY, PUB, SUB or PUB|SUB"
 	if n := fields.take(defaultField); !isEmptyNode(n) {
-		if all.Default = strings.TrimSpace(n.Value); !slices.Contains(valid, all.Default) {
+		all.Default = strings.TrimSpace(n.Value)
+		if !slices.Contains(valid, all.Default) {
 			return all, p.errorAt(n, "%s must be %s", defaultField, choices)
 		}
 	}

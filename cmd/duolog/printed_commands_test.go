@@ -296,7 +296,8 @@ func checkArguments(cmd *cobra.Command, words []string, isInstruction bool) erro
 		case flag.Name == "help":
 			return nil
 		case !hasValue && flag.NoOptDefVal == "":
-			if i++; i == len(words) {
+			i++
+			if i == len(words) {
 				return fmt.Errorf("--%s needs a value", flag.Name)
 			}
 		}

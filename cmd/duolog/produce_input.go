@@ -108,7 +108,8 @@ func (p *produceFlags) parse(data []byte) (*admin.Input, error) {
 	if len(in.Key) == 0 {
 		in.Key = nil
 	}
-	if in.Kafka = !admin.FitsMessage(&in.Record); in.Kafka && p.delay > 0 {
+	in.Kafka = !admin.FitsMessage(&in.Record)
+	if in.Kafka && p.delay > 0 {
 		return nil, errors.New("the key and headers of a delayed message must be non-empty UTF-8 text without the " +
 			"bytes 0x01 and 0x02, of at most 31 KiB in total")
 	}

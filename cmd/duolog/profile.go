@@ -184,7 +184,8 @@ func listProfiles(_ *cobra.Command, f *profileFile, _ string) (result, error) {
 }
 
 func describeProfile(_ *cobra.Command, f *profileFile, name string) (result, error) {
-	if name = cmp.Or(name, f.inUse()); name == noProfile {
+	name = cmp.Or(name, f.inUse())
+	if name == noProfile {
 		return resultf(nil, "no profile is in use"), nil
 	}
 	_, err := f.get(name)
@@ -200,7 +201,8 @@ func describeProfile(_ *cobra.Command, f *profileFile, name string) (result, err
 }
 
 func useProfile(cmd *cobra.Command, f *profileFile, name string) (result, error) {
-	if f.Current = ""; name != noProfile {
+	f.Current = ""
+	if name != noProfile {
 		if _, err := f.get(name); err != nil {
 			return result{}, err
 		}
@@ -217,7 +219,8 @@ func deleteProfile(_ *cobra.Command, f *profileFile, name string) (result, error
 		_, err := f.get(name)
 		return result{}, err
 	}
-	if delete(f.Profiles, name); f.Current == name {
+	delete(f.Profiles, name)
+	if f.Current == name {
 		f.Current = ""
 	}
 	return resultf(map[string]string{"deleted": name}, "deleted %s", text.Name(name)), f.write()

@@ -55,7 +55,8 @@ func readProfiles() (*profileFile, error) {
 	f := &profileFile{Profiles: map[string]connectionOptions{}}
 	dir := os.Getenv("XDG_CONFIG_HOME") // on every platform
 	if dir == "" {
-		if dir, _ = os.UserConfigDir(); dir == "" {
+		dir, _ = os.UserConfigDir()
+		if dir == "" {
 			return f, nil
 		}
 	}
@@ -134,7 +135,8 @@ func optionsInProfile(name string) (connectionOptions, error) {
 	if err != nil {
 		return nil, err
 	}
-	if name = cmp.Or(name, f.Current); name == "" {
+	name = cmp.Or(name, f.Current)
+	if name == "" {
 		return nil, nil
 	}
 	o, err := f.get(name)

@@ -108,7 +108,8 @@ func TestOptionPrecedence(t *testing.T) {
 			must.OK(t, flags.Parse(strings.Fields(test.flags)))
 			must.OK(t, resolveConnection(t.Context(), flags))
 			want, _ := keyValues(strings.Fields(test.want))
-			if delete(d.options, "command-config"); !maps.Equal(map[string]string(d.options), want) {
+			delete(d.options, "command-config")
+			if !maps.Equal(map[string]string(d.options), want) {
 				t.Errorf("%+v: %v", test, d.options)
 			}
 			if want["bootstrap"] == "" {

@@ -47,7 +47,8 @@ func (f *schemaFile) read(cmd *cobra.Command, name string) (s sr.Schema, err err
 	}
 	for _, given := range f.references {
 		r := sr.SchemaReference{Version: latestVersion}
-		if r.Name, r.Subject, _ = strings.Cut(given, "="); r.Name == "" || r.Subject == "" {
+		r.Name, r.Subject, _ = strings.Cut(given, "=")
+		if r.Name == "" || r.Subject == "" {
 			return s, fmt.Errorf("%w: --reference %q is not of the form NAME=SUBJECT[:VERSION]", errUsage, given)
 		}
 		if i := strings.LastIndexByte(r.Subject, ':'); i > 0 { // a subject in a context has colons too

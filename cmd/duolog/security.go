@@ -112,7 +112,8 @@ func (o connectionOptions) tlsConfig() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if config.InsecureSkipVerify = o["tls-insecure"] == "true"; !config.InsecureSkipVerify && o[anyHostOption] != "" {
+	config.InsecureSkipVerify = o["tls-insecure"] == "true"
+	if !config.InsecureSkipVerify && o[anyHostOption] != "" {
 		certificates.AcceptAnyHost(config)
 	}
 	return config, nil

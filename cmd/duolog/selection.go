@@ -147,8 +147,11 @@ func (d *dial) each(cmd *cobra.Command, s *selection, do operation) *cobra.Comma
 				}
 				if err == nil {
 					values = append(values, r.value)
-				} else if failures = append(failures, err); cmd.Context().Err() != nil {
-					break
+				} else {
+					failures = append(failures, err)
+					if cmd.Context().Err() != nil {
+						break
+					}
 				}
 			}
 			switch {
@@ -170,10 +173,13 @@ func (s *selection) apply(ctx context.Context, c *admin.Client, name string, do 
 	defer cancel()
 	if !s.dryRun {
 		r, err = do(ctx, c, name)
-	} else if r = resultf(map[string]string{"selected": name}, "selected %s (--dry-run)", text.Name(name)); !s.regex {
-		var names []string
-		if names, err = s.names(ctx, c); err == nil && !slices.Contains(names, name) {
-			err = s.unknown
+	} else {
+		r = resultf(map[string]string{"selected": name}, "selected %s (--dry-run)", text.Name(name))
+		if !s.regex {
+			var names []string
+			if names, err = s.names(ctx, c); err == nil && !slices.Contains(names, name) {
+				err = s.unknown
+			}
 		}
 	}
 	switch {

@@ -109,7 +109,8 @@ func settingsFormat(name, text string) string {
 			return ""
 		}
 	}
-	switch text = strings.TrimSpace(text); {
+	text = strings.TrimSpace(text)
+	switch {
 	case strings.HasPrefix(text, "{"):
 		return "json"
 	case strings.HasPrefix(text, "---") || strings.HasPrefix(text, "%YAML"):

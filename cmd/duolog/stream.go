@@ -71,7 +71,8 @@ func unescapeFlag(flag, value string) (string, error) {
 			return "", fmt.Errorf(`%w: --%s has an invalid escape at %.8q; use \n, \r, \t, \\ or \xHH`, errUsage, flag,
 				value[at:])
 		}
-		if value = rest; multibyte {
+		value = rest
+		if multibyte {
 			out = append(out, string(r)...)
 		} else {
 			out = append(out, byte(r))

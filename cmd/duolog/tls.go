@@ -146,7 +146,8 @@ func (r *generatedCertificates) openCA(now time.Time) (*certificates.Issuer, err
 	keyText, _, keyErr := readCredential(r.CAKey)
 	certificate, key := []byte(certificateText), []byte(keyText)
 	err := errors.Join(certificateErr, keyErr)
-	if r.CACreated = errors.Is(certificateErr, fs.ErrNotExist) && errors.Is(keyErr, fs.ErrNotExist); r.CACreated {
+	r.CACreated = errors.Is(certificateErr, fs.ErrNotExist) && errors.Is(keyErr, fs.ErrNotExist)
+	if r.CACreated {
 		if certificate, key, err = certificates.NewCA(now); err == nil {
 			err = errors.Join(replaceFile(r.CAKey, key, 0o600), replaceFile(r.CA, certificate, 0o644))
 		}

@@ -129,7 +129,8 @@ func writeTopics(w writer, topics []admin.Topic) error {
 		records, size := int64(0), "-"
 		for _, p := range t.Partitions {
 			n := recordsIn(&t, &p)
-			if records += n; n < 0 {
+			records += n
+			if n < 0 {
 				records = -1
 				break
 			}
@@ -208,7 +209,8 @@ func showCompactions(w writer, partitions []admin.Partition) error {
 		if c.LastRound > 0 {
 			last = time.UnixMilli(c.LastRound).Format(time.DateTime)
 		}
-		if table.row(p.Number, c.Until, c.BytesBefore, c.BytesAfter, c.Dirty, last); c.Failed != "" {
+		table.row(p.Number, c.Until, c.BytesBefore, c.BytesAfter, c.Dirty, last)
+		if c.Failed != "" {
 			failed = append(failed,
 				fmt.Sprintf("compaction of partition %d failed: %s", p.Number, text.Escape(c.Failed)))
 		}

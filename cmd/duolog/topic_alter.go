@@ -30,7 +30,8 @@ clients stay in their partitions until you change the topic's ordering.partition
 	var changes []admin.ConfigChange
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		configs, err := configValues(*set)
-		if changes = admin.Changes(configs, *unset); err == nil && *partitions == 0 && len(changes) == 0 {
+		changes = admin.Changes(configs, *unset)
+		if err == nil && *partitions == 0 && len(changes) == 0 {
 			return fmt.Errorf("%w: no changes; specify --partitions, --config or --delete-config", errUsage)
 		}
 		return err

@@ -68,7 +68,8 @@ func acceptDays(cmd *cobra.Command) {
 		if f.Value.Type() != "duration" {
 			return
 		}
-		if f.Value = (durationFlag{f.Value}); f.DefValue == "0s" {
+		f.Value = (durationFlag{f.Value})
+		if f.DefValue == "0s" {
 			f.DefValue = "0" // the help omits only this default of a custom type
 		}
 	})
@@ -89,7 +90,8 @@ func parseBytes(value string) (int64, error) {
 	number := strings.TrimRight(value, "kmgtib")
 	unit, known := byteUnits[value[len(number):]]
 	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if n *= unit; err != nil || !known || !(n == 0 || n >= 1 && n < 1<<62) {
+	n *= unit
+	if err != nil || !known || !(n == 0 || n >= 1 && n < 1<<62) {
 		return 0, errors.New("expected a size such as 500KiB, 50MiB or 1GiB")
 	}
 	return int64(math.Round(n)), nil
@@ -111,7 +113,8 @@ func formatBytes(n int64) string {
 func unitOf(name string) (period time.Duration, bytes bool) {
 	unit, scale := name[strings.LastIndexByte(name, '.')+1:], int64(1)
 	if s, alias, ok := config.FindSetting(name); ok {
-		if unit = s.Unit; alias != nil {
+		unit = s.Unit
+		if alias != nil {
 			scale = max(alias.Scale, 1)
 		}
 	}

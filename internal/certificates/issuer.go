@@ -56,7 +56,8 @@ func ParseIssuer(certificates, key []byte) (*Issuer, error) {
 // Issue returns the PEM key and certificate of a node with the given host names or IP addresses. The certificate
 // expires after the given number of days, or with the CA if that is earlier.
 func (i *Issuer) Issue(hosts []string, now time.Time, days int) (keystore []byte, expiry time.Time, err error) {
-	if expiry = i.certificate.NotAfter; expiry.Before(now) {
+	expiry = i.certificate.NotAfter
+	if expiry.Before(now) {
 		return nil, expiry, fmt.Errorf("the CA certificate expired on %s", expiry.Format(time.DateOnly))
 	}
 	if wanted := now.AddDate(0, 0, days); wanted.Before(expiry) {

@@ -78,7 +78,8 @@ func (r *reader) Read(p []byte) (int, error) {
 			_, _ = r.raw.Peek(4) // shorter input has no text after a mark
 		}
 		head, _ = r.raw.Peek(r.raw.Buffered())
-		if r.decoded = r.raw; isWide || hasMark(head) || isWideText(head) {
+		r.decoded = r.raw
+		if isWide || hasMark(head) || isWideText(head) {
 			r.decoded = transform.NewReader(r.raw, encodingOf(head))
 		}
 	}

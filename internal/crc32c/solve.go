@@ -37,7 +37,8 @@ func Corrections(seed uint32, b []byte, want uint32) iter.Seq2[int, byte] {
 	return func(yield func(int, byte) bool) {
 		r := Update(seed, b) ^ want
 		for at := len(b) - 1; at >= 0 && r != 0; at-- {
-			if r = unshift(r); r < 1<<8 && !yield(at, byte(r)) {
+			r = unshift(r)
+			if r < 1<<8 && !yield(at, byte(r)) {
 				return
 			}
 		}

@@ -14,7 +14,8 @@ func TestForceAndCorrections(t *testing.T) {
 			b[i] = byte(rng.Uint32())
 		}
 		want := rng.Uint32()
-		if Force(seed, b, rng.IntN(len(b)-3), want); Update(seed, b) != want {
+		Force(seed, b, rng.IntN(len(b)-3), want)
+		if Update(seed, b) != want {
 			t.Fatalf("forced checksum %08x, want %08x", Update(seed, b), want)
 		}
 		if got := maps.Collect(Corrections(seed, b, want)); len(got) != 0 {

@@ -85,7 +85,8 @@ func Int64[T ~int64 | ~uint64](c *Codec, values ...*T) {
 // Millis is a duration in four bytes, in milliseconds.
 func (c *Codec) Millis(d *time.Duration) {
 	ms := d.Milliseconds()
-	if Int32(c, &ms); c.decoding {
+	Int32(c, &ms)
+	if c.decoding {
 		*d = time.Duration(ms) * time.Millisecond
 	}
 }
@@ -105,7 +106,8 @@ func (c *Codec) Flags(size int, flags ...*bool) {
 			b[0] |= 1 << i
 		}
 	}
-	if c.Raw(b[:size]); c.decoding {
+	c.Raw(b[:size])
+	if c.decoding {
 		for i, set := range flags {
 			*set = b[0]&(1<<i) != 0
 		}
@@ -154,7 +156,8 @@ func (c *Codec) Tail(v *string) {
 // Bytes is a four-byte length and the bytes. Decoded bytes alias the record.
 func (c *Codec) Bytes(v *[]byte) {
 	n := len(*v)
-	if Int32(c, &n); c.decoding {
+	Int32(c, &n)
+	if c.decoding {
 		*v = c.in.Bytes(n)
 	} else {
 		c.out = append(c.out, *v...)
@@ -172,8 +175,11 @@ func List[T any](c *Codec, v *[]T, size int, each func(*T)) {
 func Items[T any](c *Codec, v *[]T, n, size int, each func(*T)) {
 	if !c.decoding {
 		c.out = slices.Grow(c.out, n*size)
-	} else if c.Require(n >= 0 && n <= len(c.in.Rest)/size); n > 0 && !c.in.Failed {
-		*v = make([]T, n)
+	} else {
+		c.Require(n >= 0 && n <= len(c.in.Rest)/size)
+		if n > 0 && !c.in.Failed {
+			*v = make([]T, n)
+		}
 	}
 	for i := range *v {
 		each(&(*v)[i])

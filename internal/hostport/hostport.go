@@ -40,7 +40,8 @@ func Host(text string) string {
 func List(text string) []string {
 	var all []string
 	for address := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == ';' }) {
-		if address = strings.TrimSpace(address); address == "" {
+		address = strings.TrimSpace(address)
+		if address == "" {
 			continue
 		}
 		if host, port, err := Split(address); err == nil {

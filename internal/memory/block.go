@@ -45,7 +45,8 @@ func (b *Block) Allocate(size int) []byte {
 	if size < smallest || class == classes {
 		return make([]byte, size)
 	}
-	if b.piece = take(class); b.piece == nil {
+	b.piece = take(class)
+	if b.piece == nil {
 		b.piece = &buffer{bytes: make([]byte, classSize(class)), class: class}
 	}
 	return b.piece.bytes[:size:size]

@@ -110,7 +110,8 @@ func (s *largePool) watch() {
 func (s *largePool) collected() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.watching = false; s.age() {
+	s.watching = false
+	if s.age() {
 		s.watch()
 	}
 }

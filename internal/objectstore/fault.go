@@ -76,7 +76,8 @@ func (f *Fault) do(ctx context.Context, operation, name string, apply func()) er
 	if f.objects == nil {
 		f.objects, f.requests = map[string][]byte{}, map[string]int{}
 	}
-	if f.requests[operation]++; f.decide != nil {
+	f.requests[operation]++
+	if f.decide != nil {
 		b = f.decide(operation, name)
 	}
 	f.mu.Unlock()

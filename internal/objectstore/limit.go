@@ -45,7 +45,8 @@ func (l *limited) do(ctx context.Context, operation, name string, bytes int, f f
 	l.seconds.With(operation).Observe(time.Since(began).Seconds())
 	switch {
 	case err == nil:
-		if l.requests.With(operation, "ok").Inc(); bytes > 0 {
+		l.requests.With(operation, "ok").Inc()
+		if bytes > 0 {
 			l.bytes.With(operation).Add(float64(bytes))
 		}
 		return nil

@@ -62,7 +62,8 @@ type UniqueIDs struct {
 
 // NewUniqueIDs returns a source of ids. Sources in one process need different instance numbers.
 func NewUniqueIDs(ip netip.Addr, pid int, instance uint32, now func() time.Time) *UniqueIDs {
-	if ip = ip.Unmap(); !ip.IsValid() {
+	ip = ip.Unmap()
+	if !ip.IsValid() {
 		ip = netip.IPv4Unspecified()
 	}
 	b := binary.BigEndian.AppendUint16(ip.WithZone("").AsSlice(), uint16(pid))

@@ -91,7 +91,8 @@ func TestPopHandles(t *testing.T) {
 			t.Errorf("%q: %+v, %v", text, got, err)
 		}
 	}
-	if want.Position = 4711; want.String() != short+" 4711" {
+	want.Position = 4711
+	if want.String() != short+" 4711" {
 		t.Errorf("it is written %q", want.String())
 	}
 	want.Offset, want.Position = 0, 0

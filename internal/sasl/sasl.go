@@ -119,7 +119,8 @@ var decoyKey = func() []byte {
 
 // find returns a user's credential or, for an unknown user, a decoy that looks real but matches no password.
 func find(users Users, user string, m scram.Mechanism) (c scram.Credential, known bool) {
-	if c, known = users(user, m); known {
+	c, known = users(user, m)
+	if known {
 		return c, true
 	}
 	salt := hmac.New(sha256.New, decoyKey)

@@ -215,7 +215,8 @@ func (s *Handles) use(h *Handle) {
 func (s *Handles) Release(h *Handle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if h.users--; h.users == 0 && h.forgotten {
+	h.users--
+	if h.users == 0 && h.forgotten {
 		_ = h.in.Close() // read-only
 	}
 }
@@ -232,7 +233,8 @@ func (s *Handles) Forget(names ...string) {
 func (s *Handles) forget(name string) {
 	if h := s.open[name]; h != nil {
 		delete(s.open, name)
-		if h.forgotten = true; h.users == 0 {
+		h.forgotten = true
+		if h.users == 0 {
 			_ = h.in.Close() // read-only
 		}
 	}

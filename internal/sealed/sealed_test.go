@@ -147,7 +147,8 @@ func TestTable(t *testing.T) {
 	errNoCheckpoint := errors.New("no checkpoint")
 	var reached uint64
 	d, err := Open(Config{FS: fs, Dir: "files", UID: testUID, Reach: func(entry uint64) error {
-		if reached = entry; entry == 0 {
+		reached = entry
+		if entry == 0 {
 			return errNoCheckpoint
 		}
 		return nil
@@ -166,7 +167,8 @@ func TestTable(t *testing.T) {
 			if _, err := w.Write(b); err != nil {
 				t.Fatal(err)
 			}
-			if body = append(body, b...); w.Bytes() != int64(len(body)) {
+			body = append(body, b...)
+			if w.Bytes() != int64(len(body)) {
 				t.Fatalf("%d bytes were written, it says %d", len(body), w.Bytes())
 			}
 		}
@@ -214,7 +216,8 @@ func TestTable(t *testing.T) {
 			for i := 0; i < len(b); i += 8 {
 				want += b[i+7]
 			}
-			if back = append(back, b...); h.Summary[page*8+7] != want {
+			back = append(back, b...)
+			if h.Summary[page*8+7] != want {
 				t.Errorf("the summary of page %d has %d, want %d", page, h.Summary[page*8+7], want)
 			}
 		}

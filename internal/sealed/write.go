@@ -92,7 +92,8 @@ func (w *Writer) put(b []byte) {
 	w.sum = crc32c.Update(w.sum, b)
 	_, w.err = w.file.WriteAt(b, w.at)
 	w.at += int64(len(b))
-	if w.unsynced += int64(len(b)); w.unsynced >= syncBytes && w.err == nil {
+	w.unsynced += int64(len(b))
+	if w.unsynced >= syncBytes && w.err == nil {
 		w.unsynced = 0
 		w.err = w.file.SyncData()
 	}

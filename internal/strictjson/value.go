@@ -98,7 +98,8 @@ func syntaxError(data []byte, line int) error {
 	reason := "invalid JSON"
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(json.RawMessage))); ok {
 		line += bytes.Count(data[:max(syntax.Offset-1, 0)], []byte("\n"))
-		switch reason = syntax.Error(); {
+		reason = syntax.Error()
+		switch {
 		case strings.HasSuffix(reason, "after top-level value"):
 			reason = "unexpected data after the end of the JSON"
 		case strings.HasPrefix(reason, "unexpected end"):
@@ -202,7 +203,8 @@ func (p *parser) text() (string, error) {
 			if p.rest[0] == '\\' {
 				second = p.escape()
 			}
-			if r = utf16.DecodeRune(r, second); r == utf8.RuneError {
+			r = utf16.DecodeRune(r, second)
+			if r == utf8.RuneError {
 				return "", fmt.Errorf(`line %d: a \u escape is half of a surrogate pair`, p.line)
 			}
 		}

@@ -50,7 +50,8 @@ func (c *Checker) key(id string) (crypto.PublicKey, error) {
 		return key, nil
 	}
 	defer c.fetching.Unlock()
-	if last = c.last.Load(); c.opts.Now().Sub(last.at) >= minFetchInterval {
+	last = c.last.Load()
+	if c.opts.Now().Sub(last.at) >= minFetchInterval {
 		keys, err := c.fetch()
 		if err != nil {
 			keys = last.keys

@@ -124,7 +124,8 @@ func TestKeysAreReplaced(t *testing.T) {
 	must.OK(t, err)
 	served, fetches := keySet(t, map[string]crypto.Signer{"old": old}), 0
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if fetches++; served == "" {
+		fetches++
+		if served == "" {
 			w.WriteHeader(http.StatusBadGateway)
 		}
 		_, _ = w.Write([]byte(served))

@@ -27,7 +27,8 @@ func (r ContextReader) ReadAt(p []byte, off int64) (int, error) {
 	}
 	for cached := 0; ; {
 		n := cache.ReadCached(p[cached:], off+int64(cached))
-		if cached += n; cached == len(p) {
+		cached += n
+		if cached == len(p) {
 			return cached, nil
 		}
 		if n == 0 {

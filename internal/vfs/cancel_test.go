@@ -89,11 +89,13 @@ func TestAbandonedReadsAreBoundedAndLeaveBufferUnchanged(t *testing.T) {
 				t.Errorf("read %d: %v", i, err)
 			}
 		}
-		if synctest.Wait(); stalled.Load() != int64(cap(awaited)) {
+		synctest.Wait()
+		if stalled.Load() != int64(cap(awaited)) {
 			t.Errorf("%d reads are stalled, want %d", stalled.Load(), cap(awaited))
 		}
 		close(resume)
-		if synctest.Wait(); string(p) != "----" || len(awaited) != 0 {
+		synctest.Wait()
+		if string(p) != "----" || len(awaited) != 0 {
 			t.Errorf("the buffer holds %q, and %d slots are taken", p, len(awaited))
 		}
 	})

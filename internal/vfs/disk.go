@@ -171,7 +171,8 @@ func (d *diskFile) ReadCached(p []byte, off int64) int {
 	defer cachedReads.Put(r)
 	r.into, r.off, r.n, r.err = p, off, 0, nil
 	_ = d.raw.Control(r.call)
-	if r.into = nil; errors.Is(r.err, errors.ErrUnsupported) {
+	r.into = nil
+	if errors.Is(r.err, errors.ErrUnsupported) {
 		d.alwaysWaits.Store(true)
 	}
 	return r.n

@@ -129,7 +129,8 @@ func (h *faultFile) resize(op Op, length func(now int64) int64) error {
 	full := false
 	_, err = h.fs.perform(op, func(int64) {
 		size := length(h.node.data.length)
-		if full = size-h.node.data.length > h.fs.freeBytes(); !full {
+		full = size-h.node.data.length > h.fs.freeBytes()
+		if !full {
 			h.node.resize(size)
 		}
 	})

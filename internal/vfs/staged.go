@@ -117,7 +117,8 @@ func (s *Staged) List(dir string) ([]string, error) {
 	}
 	for name, staged := range s.files {
 		if path.Dir(name) == path.Clean(dir) {
-			if names = slices.DeleteFunc(names, func(n string) bool { return n == path.Base(name) }); staged != "" {
+			names = slices.DeleteFunc(names, func(n string) bool { return n == path.Base(name) })
+			if staged != "" {
 				names = append(names, path.Base(name))
 			}
 		}

@@ -69,7 +69,8 @@ func (t tree) find(op, name string) (*node, error) {
 		if !n.dir {
 			return nil, pathError(op, name, errNotDirectory)
 		}
-		if n = n.entries[part]; n == nil {
+		n = n.entries[part]
+		if n == nil {
 			return nil, pathError(op, name, ErrNotExist)
 		}
 	}
@@ -189,7 +190,8 @@ func (t tree) missing(name string) ([]string, error) {
 	for _, part := range split(name) {
 		at = path.Join(at, part)
 		if n != nil {
-			if n = n.entries[part]; n != nil && !n.dir {
+			n = n.entries[part]
+			if n != nil && !n.dir {
 				return nil, pathError("mkdir", name, errNotDirectory)
 			}
 		}

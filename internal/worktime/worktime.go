@@ -41,7 +41,8 @@ func Pause(ctx context.Context) *Timer {
 func (t *Timer) pause() (total time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.pauses++; t.pauses == 1 {
+	t.pauses++
+	if t.pauses == 1 {
 		t.total += time.Since(t.since)
 	}
 	return t.total
@@ -54,7 +55,8 @@ func (t *Timer) Resume() {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.pauses--; t.pauses == 0 {
+	t.pauses--
+	if t.pauses == 0 {
 		t.since = time.Now()
 	}
 }

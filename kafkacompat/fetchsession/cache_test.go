@@ -215,7 +215,8 @@ func TestAgainstModel(t *testing.T) {
 			if got, want := shown(members(s)), m.shown(); got != want {
 				t.Fatalf("seed %d step %d:\n got %s\nwant %s", seed, step, got, want)
 			}
-			if id, epoch = s.ID(), next; rng.IntN(12) == 0 {
+			id, epoch = s.ID(), next
+			if rng.IntN(12) == 0 {
 				epoch = InitialEpoch
 			}
 			m.respond(t, rng, s, next, full)
@@ -309,7 +310,8 @@ func (m *sessionModel) respond(t *testing.T, rng *rand.Rand, s *Session, epoch i
 		if got := reported.Include(member, state); got != want {
 			t.Fatalf("%v with %+v after %q: included %t", p, state, m.reported[p], got)
 		}
-		if m.reported[p] = now; state.Must {
+		m.reported[p] = now
+		if state.Must {
 			delete(m.reported, p)
 		}
 		if state.Records {

@@ -118,7 +118,8 @@ func (s *Session) remove(t Topic, number int32) {
 	}
 	m.unlink()
 	s.count--
-	if delete(topic.parts, number); len(topic.parts) == 0 {
+	delete(topic.parts, number)
+	if len(topic.parts) == 0 {
 		delete(s.topics, t)
 	}
 }
@@ -176,7 +177,8 @@ func (t ResponseBuilder) Include(m *Member, state State) bool {
 		return include
 	}
 	m.Error = state.Error
-	if m.reported = !state.Must; include {
+	m.reported = !state.Must
+	if include {
 		m.high, m.start = state.High, state.Start
 	}
 	if state.Records {

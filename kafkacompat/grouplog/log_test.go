@@ -88,7 +88,8 @@ func (r *reader) read(t *testing.T, l *Log) (news []string) {
 			}
 			r.next = record.Offset + 1
 			key, value := decode(t, record)
-			if news = append(news, key+"="+value); value == "-1" {
+			news = append(news, key+"="+value)
+			if value == "-1" {
 				delete(r.seen, key)
 			} else {
 				r.seen[key] = value
@@ -155,7 +156,8 @@ func TestOffsetsOutliveARestart(t *testing.T) {
 	for range 2 {
 		s.restart()
 		first := reader{seen: map[string]string{}}
-		if first.read(t, s.log); !maps.Equal(first.seen, follower.seen) || len(first.seen) != 4 {
+		first.read(t, s.log)
+		if !maps.Equal(first.seen, follower.seen) || len(first.seen) != 4 {
 			t.Errorf("from the beginning: %v, want %v", first.seen, follower.seen)
 		}
 		if got := s.log.Read(follower.next, 1<<20); len(got) > 0 {

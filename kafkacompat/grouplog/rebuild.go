@@ -115,7 +115,8 @@ func (l *Log) each(since int64, visit func(*rocketcore.GroupChange)) {
 		if err != nil || later[key] || !l.writer.shows(&c) {
 			return nil
 		}
-		if c.Time = msOf(c.Number); c.Number == 0 {
+		c.Time = msOf(c.Number)
+		if c.Number == 0 {
 			c.Time = min(r.Since, since-1) // the coordinator's clock differs from log time
 			c.Number = rocketcore.FirstNumber(c.Time)
 		}

@@ -75,7 +75,8 @@ func (w *writer) record(c *rocketcore.GroupChange) (Record, bool) {
 		key := kmsg.GroupMetadataKey{
 			Version: metadataKeyVersion, Group: text.Decode(strings.TrimPrefix(c.Record, coordinator.GroupRecords)),
 		}
-		if out.Key = key.AppendTo(nil); !c.Gone {
+		out.Key = key.AppendTo(nil)
+		if !c.Gone {
 			out.Value = metadataValue(c.Value)
 		}
 		return out, true
@@ -84,7 +85,8 @@ func (w *writer) record(c *rocketcore.GroupChange) (Record, bool) {
 	key := kmsg.OffsetCommitKey{
 		Version: offsetKeyVersion, Group: text.Decode(c.Group), Topic: name, Partition: c.Offset.Queue.Number,
 	}
-	if out.Key = key.AppendTo(nil); !c.Gone {
+	out.Key = key.AppendTo(nil)
+	if !c.Gone {
 		out.Value = offsetValue(&c.Offset)
 	}
 	return out, true

@@ -133,7 +133,8 @@ func (s *Sessions) Fetch(r *Request) ([]message.Queue, error) {
 	if tooLarge {
 		existing.forget(r.Add)
 	}
-	if s.size += len(existing.partitions) - before; tooLarge {
+	s.size += len(existing.partitions) - before
+	if tooLarge {
 		return nil, ErrTooLarge
 	}
 	return s.fit(r.Key)
@@ -148,7 +149,8 @@ func (s *Sessions) fit(k Key) ([]message.Queue, error) {
 				largest = other
 			}
 		}
-		if s.delete(largest); largest == k {
+		s.delete(largest)
+		if largest == k {
 			return nil, ErrFull
 		}
 	}

@@ -232,7 +232,8 @@ func (s *Settings) Operations(img *image.Image, c Client, t image.ResourceType, 
 // ParsePrincipals parses a semicolon-separated list of principals, as in super.users.
 func ParsePrincipals(list string) (principals []string) {
 	for p := range strings.SplitSeq(list, ";") {
-		if p = strings.TrimSpace(p); p != "" {
+		p = strings.TrimSpace(p)
+		if p != "" {
 			principals = append(principals, p)
 		}
 	}

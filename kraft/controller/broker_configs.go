@@ -105,7 +105,8 @@ func (t *configTable) join(def *ConfigDef, configs map[string]string, brokers []
 	for _, broker := range brokers {
 		delete(configs, OnBroker(def.Name, broker))
 	}
-	if configs[def.Name] = first; t.dropsDefaults && first == def.Default {
+	configs[def.Name] = first
+	if t.dropsDefaults && first == def.Default {
 		delete(configs, def.Name)
 	}
 }

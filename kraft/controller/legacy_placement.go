@@ -111,7 +111,8 @@ func legacySubstitute(img *image.Image, s *image.Shard, gone image.NodeID) *imag
 	}
 	nodes := make([]image.NodeID, len(s.Replicas))
 	for i, r := range s.Replicas {
-		if nodes[i] = r.Node; r.Node == gone {
+		nodes[i] = r.Node
+		if r.Node == gone {
 			nodes[i] = best
 		}
 	}

@@ -82,7 +82,8 @@ func (c *MirrorTopics) decide(d *draft) any {
 		if err == nil {
 			err = s.addPartitions(d.img, topic, state)
 		}
-		if result.Topics[i] = (Outcome{s.Name, err}); err == nil {
+		result.Topics[i] = (Outcome{s.Name, err})
+		if err == nil {
 			s.followConfigs(d.img, topic, state, c.Defaults)
 			d.put(topic, state)
 		}
@@ -193,7 +194,8 @@ func (s *SourceTopic) followConfigs(img *image.Image, topic *image.Topic, state 
 			configs[name] = topicConfigs.normalize(name, value)
 		}
 	}
-	switch state.Configs = s.Configs; {
+	state.Configs = s.Configs
+	switch {
 	case len(configs) == 0:
 		topic.Configs = nil
 	case len(configs) <= image.MaxOwnConfigs:

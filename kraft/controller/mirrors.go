@@ -166,7 +166,8 @@ func (r *MirrorReport) apply(t image.MirrorTopic, now int64) *image.MirrorTopic 
 		t.Events = slices.DeleteFunc(slices.Clone(t.Events), func(old image.MirrorEvent) bool {
 			return old.Partition == event.Partition && old.Text == event.Text
 		})
-		if t.Events = append(t.Events, event); len(t.Events) > image.MaxMirrorEvents {
+		t.Events = append(t.Events, event)
+		if len(t.Events) > image.MaxMirrorEvents {
 			t.Events[1].Lost += t.Events[0].Lost // keeps the total
 			t.Events = t.Events[1:]
 		}

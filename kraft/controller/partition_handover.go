@@ -65,7 +65,8 @@ func (c *AdvanceMove) decide(d *draft) any {
 	}
 	e, m, result := newMoveEdit(d, t), *current, &AdvanceMoveResult{}
 	defer e.save()
-	if m.Attempt = 0; c.Step != AbandonHandover {
+	m.Attempt = 0
+	if c.Step != AbandonHandover {
 		if result.Waiting, err = e.handoverWait(&m); err != nil {
 			delete(e.moves, m.Partition)
 			return err

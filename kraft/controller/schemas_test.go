@@ -31,7 +31,8 @@ func TestSchemaCommandNeedsCheckedState(t *testing.T) {
 			t.Errorf("after a new %s: %v, %d records", name, result, len(records))
 		}
 		current := SubjectState{"a", img.Schemas().Subject("a").State}
-		if _, records, result = Run(img, registration("a", "2", current), 2); len(records) == 0 {
+		_, records, result = Run(img, registration("a", "2", current), 2)
+		if len(records) == 0 {
 			t.Errorf("after a new %s, with the current state: %v", name, result)
 		}
 	}

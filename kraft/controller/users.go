@@ -68,7 +68,8 @@ func (c *AlterUsers) decide(d *draft) any {
 	for i := range c.Changes {
 		change := &c.Changes[i]
 		record, err := change.plan(d.img)
-		if result.Outcomes[i] = (Outcome{Name: change.User, Err: err}); err == nil {
+		result.Outcomes[i] = (Outcome{Name: change.User, Err: err})
+		if err == nil {
 			d.put(record)
 		} else {
 			rejected[change.User] = true

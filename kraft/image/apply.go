@@ -130,7 +130,8 @@ func (i *Image) putTopic(t *Topic) {
 	if t.Alias != "" {
 		i.aliases = i.aliases.Set(ordered.String(t.Alias), t)
 	}
-	if i.moveEpochs += t.MoveEpoch; t.HasMoves() {
+	i.moveEpochs += t.MoveEpoch
+	if t.HasMoves() {
 		i.moving = i.moving.Set(ordered.UUID(t.ID), t)
 	}
 	i.countQueues(t, 1)
@@ -155,7 +156,8 @@ func (i *Image) dropTopic(name string) {
 	if t.Alias != "" {
 		i.aliases = i.aliases.Delete(ordered.String(t.Alias))
 	}
-	if i.moveEpochs -= t.MoveEpoch; t.HasMoves() {
+	i.moveEpochs -= t.MoveEpoch
+	if t.HasMoves() {
 		i.moving = i.moving.Delete(ordered.UUID(t.ID))
 	}
 	i.countQueues(t, -1)

@@ -37,7 +37,8 @@ func NearestWithin(changes int, name string, names iter.Seq[string]) (nearest st
 	limit := changes + 1
 	seen := 0
 	for candidate := range names {
-		if seen++; seen > nearestCandidates {
+		seen++
+		if seen > nearestCandidates {
 			break
 		}
 		if limit == 1 && candidate != name {

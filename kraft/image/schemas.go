@@ -142,7 +142,8 @@ func (s *Schemas) Backward(subject string, withDeleted bool) iter.Seq[*SchemaVer
 	return func(yield func(*SchemaVersion) bool) {
 		for at := (schemaKey{name: subject, n: math.MaxInt32}); ; at.n-- {
 			var v *SchemaVersion
-			if at, v, _ = s.index(withDeleted).Floor(at); v == nil || v.Subject != subject || !yield(v) {
+			at, v, _ = s.index(withDeleted).Floor(at)
+			if v == nil || v.Subject != subject || !yield(v) {
 				return
 			}
 		}
@@ -276,14 +277,16 @@ func (s *Schemas) update(r Record, by int, hash uint64) {
 		context, _ := SplitSubject(r.Subject)
 		setOrDelete(&s.versions, key, r, by)
 		setOrDelete(&s.uses, schemaKey{name: context, n: r.ID, second: r.Subject, m: r.Version}, r, by)
-		if subject.Versions += by; !r.Deleted {
+		subject.Versions += by
+		if !r.Deleted {
 			setOrDelete(&s.live, key, r, by)
 			subject.Live += by
 		}
 		s.putSubject(subject, hash)
 	case *SubjectConfig:
 		subject := s.Subject(r.Subject)
-		if subject.Config = nil; by > 0 {
+		subject.Config = nil
+		if by > 0 {
 			subject.Config = r
 		}
 		s.putSubject(subject, hash)

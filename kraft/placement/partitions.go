@@ -143,8 +143,10 @@ func newPartitionLayout(c Partitions) *partitionLayout {
 			n = &leader{id: h.Nodes[0]}
 			byID[n.id] = n
 		}
-		if n.led = append(n.led, h); !h.Pinned && !h.Closing {
-			if n.shards = append(n.shards, h); len(n.shards) == 1 {
+		n.led = append(n.led, h)
+		if !h.Pinned && !h.Closing {
+			n.shards = append(n.shards, h)
+			if len(n.shards) == 1 {
 				l.leaders = append(l.leaders, n)
 			}
 		}
@@ -180,7 +182,8 @@ func (n *leader) index() {
 		for j := range h.Partitions {
 			p := &h.Partitions[j]
 			share := n.shareOf(p.Topic)
-			if share.count++; share.count == 1 {
+			share.count++
+			if share.count == 1 {
 				share.movable, firsts = firsts[:0:1], firsts[1:]
 			}
 			if p.counted() && !p.Pinned && !h.Pinned {
@@ -266,7 +269,8 @@ func place(c candidate, from, to *leader, reason image.MoveReason) PartitionMove
 	h := to.hostFor(c)
 	h.partitions, h.free, c.from.partitions = h.partitions+1, h.free-c.Bytes, c.from.partitions-1
 	to.add(c.Partition, 1)
-	if to.shareOf(c.Topic).count++; from != nil {
+	to.shareOf(c.Topic).count++
+	if from != nil {
 		from.add(c.Partition, -1)
 		from.shareOf(c.Topic).count--
 	}
@@ -283,7 +287,8 @@ func PlanPartitions(c Partitions) iter.Seq[PartitionMove] {
 			return yield(m)
 		}
 		for _, plan := range []func(func(PartitionMove) bool){l.evacuate, l.levelCounts, l.levelLoad} {
-			if plan(emit); planned {
+			plan(emit)
+			if planned {
 				return
 			}
 		}
@@ -403,7 +408,8 @@ func (n *leader) mostUneven(to *leader) (best *topicShare) {
 			break
 		}
 		share := &n.shares[n.turn]
-		if n.turn = (n.turn + 1) % len(n.shares); len(share.movable) == 0 {
+		n.turn = (n.turn + 1) % len(n.shares)
+		if len(share.movable) == 0 {
 			continue
 		}
 		compared++

@@ -97,7 +97,8 @@ func TestPlanPartitions(t *testing.T) {
 			for _, s := range c.Shards {
 				fmt.Fprint(&got, len(s.Partitions), " ")
 			}
-			if fmt.Fprint(&got, reasons); got.String() != test.want {
+			fmt.Fprint(&got, reasons)
+			if got.String() != test.want {
 				t.Errorf("got %s, want %s", &got, test.want)
 			}
 		})
@@ -118,7 +119,8 @@ func TestPartitionPlansConverge(t *testing.T) {
 				s.Partitions[i].Load = Load{Bytes: 1 << r.IntN(36), Rate: 1 << r.IntN(26)}
 			}
 		}
-		if settle(t, c); PartitionSkew(c) > 2 {
+		settle(t, c)
+		if PartitionSkew(c) > 2 {
 			t.Fatalf("seed %d: the counts differ by %d", seed, PartitionSkew(c))
 		}
 	}
@@ -162,7 +164,8 @@ func TestSurplus(t *testing.T) {
 		{"pinned and empty", 3, func(s []PartitionShard) { s[3].Pinned, s[3].Partitions = true, nil }, 3},
 	} {
 		c := shardsWith(0, 3, 2, 4)
-		if test.change(c.Shards); Surplus(c, test.needed) != test.want {
+		test.change(c.Shards)
+		if Surplus(c, test.needed) != test.want {
 			t.Errorf("%s: shard %d, want %d", test.name, Surplus(c, test.needed), test.want)
 		}
 	}

@@ -105,7 +105,8 @@ func Plan(c Cluster) iter.Seq[Move] {
 			}
 			m := Move{Shard: step.shard.ID, From: slices.Clone(step.shard.Nodes), Reason: reason}
 			l.apply(step)
-			if m.To = slices.Clone(step.shard.Nodes); !yield(m) {
+			m.To = slices.Clone(step.shard.Nodes)
+			if !yield(m) {
 				return
 			}
 		}

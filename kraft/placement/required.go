@@ -28,7 +28,8 @@ func (l *layout) require(minShards, factor int) (moves []Move) {
 	}
 	for len(l.shards) < minShards {
 		s := &shard{Shard: Shard{ID: image.NoShard}}
-		if l.fill(s, usual, Create); s.reason == "" {
+		l.fill(s, usual, Create)
+		if s.reason == "" {
 			break
 		}
 		l.shards = append(l.shards, s)

@@ -62,7 +62,8 @@ func PlanSlots(img *image.Image, leaving func(*image.Shard) bool) (moves []SlotM
 		if l == nil {
 			continue
 		}
-		if l.add(1); s.Phase == image.SlotStable {
+		l.add(1)
+		if s.Phase == image.SlotStable {
 			l.movable = append(l.movable, s)
 		}
 	}

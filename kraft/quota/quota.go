@@ -203,7 +203,8 @@ func (l *Limits) take(a account, rate, amount float64, force bool) (debt time.Du
 	debtOf := func(used float64) time.Duration {
 		return time.Duration(math.Round(min(max(used, 0)/rate, maxDebt.Seconds())*float64(time.Second))) - burst
 	}
-	if charged = force || debtOf(used) <= 0; charged {
+	charged = force || debtOf(used) <= 0
+	if charged {
 		used += amount
 	}
 	debt = debtOf(used)
@@ -224,7 +225,8 @@ func (l *Limits) evict() {
 		if sampled == 0 || b.paidUntil.Before(earliest) {
 			least, earliest = key, b.paidUntil
 		}
-		if sampled++; sampled == evictionSample {
+		sampled++
+		if sampled == evictionSample {
 			break
 		}
 	}

@@ -83,7 +83,8 @@ func TestExceedingQuotaThrottles(t *testing.T) {
 	if row := `waits{quota="producer_byte_rate"} 2`; !strings.Contains(page.Body.String(), row) {
 		t.Errorf("not counted: %s", page.Body)
 	}
-	if img = imageOf(t, produces(image.QuotaOf("alice"), "", 1e9)); take(1) != 0 {
+	img = imageOf(t, produces(image.QuotaOf("alice"), "", 1e9))
+	if take(1) != 0 {
 		t.Error("a client waits after its quota was raised")
 	}
 	if wait := l.Take(img, Client{User: "bob"}, controller.ProducerByteRate, 1e9); wait != 0 {

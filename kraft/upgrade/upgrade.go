@@ -96,7 +96,8 @@ func Evaluate(level int32, members []Member, now time.Time) *Status {
 	if level == s.TargetLevel {
 		return s
 	}
-	if s.Reason = blocker(members, s.TargetLevel); s.Reason != "" {
+	s.Reason = blocker(members, s.TargetLevel)
+	if s.Reason != "" {
 		s.State = Blocked
 		return s
 	}

@@ -126,7 +126,8 @@ func (l *lane) verify(ctx context.Context, cursors []*source.Cursor) (failed []s
 func (l *lane) read(ctx context.Context, cursors []*source.Cursor, maxBytes int) (chunks []source.Chunk, _ error) {
 	if !l.verified {
 		failed, err := l.verify(ctx, cursors)
-		if l.verified = true; err != nil || len(failed) > 0 {
+		l.verified = true
+		if err != nil || len(failed) > 0 {
 			return failed, err
 		}
 	}

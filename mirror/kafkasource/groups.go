@@ -201,7 +201,8 @@ func (s *Source) addACLs(ctx context.Context, a *source.Access) error {
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return nil
 	}
-	if a.HasACLs = err == nil; err != nil {
+	a.HasACLs = err == nil
+	if err != nil {
 		return err
 	}
 	for _, resource := range response.Resources {
@@ -224,7 +225,8 @@ func (s *Source) addACLs(ctx context.Context, a *source.Access) error {
 
 func (s *Source) addQuotas(ctx context.Context, a *source.Access) error {
 	described, err := s.admin.DescribeClientQuotas(ctx, false, nil)
-	if a.HasQuotas = err == nil; err != nil {
+	a.HasQuotas = err == nil
+	if err != nil {
 		return err
 	}
 	for _, d := range described {

@@ -114,7 +114,8 @@ func (l *lane) readBatch(ctx context.Context, from, to int64, maxBytes int) (*ch
 				runs++
 			}
 			size := maxEncodedBytes(r)
-			if full = n > 0 && (c.bytes+size > maxBytes || runs > chunkRuns || n == message.MaxOrdinal); full {
+			full = n > 0 && (c.bytes+size > maxBytes || runs > chunkRuns || n == message.MaxOrdinal)
+			if full {
 				c.next = offset
 				break
 			}
@@ -148,7 +149,8 @@ func (l *lane) readMessages(ctx context.Context, from, to int64) (*chunk, error)
 	next, err := l.eachBatch(ctx, from, to, func(f *rocketcore.Found) (bool, error) {
 		err := l.store.EachMessage(ctx, f, message.Offset(from), func(r *message.Record, a *message.Attributes) bool {
 			offset := int64(f.BaseOffset) + int64(r.OffsetDelta)
-			if full = offset >= to || len(c.entries) == chunkMessages || c.bytes >= chunkBytes; full {
+			full = offset >= to || len(c.entries) == chunkMessages || c.bytes >= chunkBytes
+			if full {
 				c.next = offset
 				return false
 			}

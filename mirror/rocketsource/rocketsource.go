@@ -74,7 +74,8 @@ func (s *Source) allBrokers(ctx context.Context) (all []broker, err error) {
 			return all, nil
 		}
 		s.disconnect()
-		if s.next++; ctx.Err() != nil {
+		s.next++
+		if ctx.Err() != nil {
 			break
 		}
 	}

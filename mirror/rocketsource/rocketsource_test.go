@@ -48,7 +48,8 @@ func TestTableIsReadInPages(t *testing.T) {
 	names, version, calls := []string{"a", "b", "c", "d", "e"}, `{"counter":1}`, 0
 	got, err := topicTable.read(t.Context(),
 		func(_ context.Context, r *remoting.Command, _ ...remoting.ResponseCode) (*remoting.Command, error) {
-			if calls++; calls == 3 {
+			calls++
+			if calls == 3 {
 				names, version = names[1:], `{"counter":2}`
 			}
 			fields := r.Reader()

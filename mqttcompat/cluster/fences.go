@@ -45,7 +45,8 @@ func (c *Cluster) Owners(ctx context.Context, clients []string) map[string]Owner
 			for some := range slices.Chunk(all, maxOwnerClients) {
 				ctx, cancel := context.WithTimeout(ctx, rpc.Timeout)
 				found, err := callLeader(ctx, c, c.ownerCalls, shard, &some)
-				if cancel(); err != nil || len(found) != len(some) {
+				cancel()
+				if err != nil || len(found) != len(some) {
 					return
 				}
 				mu.Lock()
@@ -162,7 +163,8 @@ func (l *leader) loadOwned(key string) error {
 	if err != nil {
 		return err
 	}
-	if l.owned[key] = owner; group != "" {
+	l.owned[key] = owner
+	if group != "" {
 		l.members[group]++
 	}
 	return nil
@@ -175,7 +177,8 @@ func parseOwned(key string) (o Owner, group string, err error) {
 	if len(parts) < 3 {
 		return o, "", errors.New("truncated key")
 	}
-	if o.Client = parts[2]; member {
+	o.Client = parts[2]
+	if member {
 		n, err := strconv.ParseUint(parts[1], 16, 16)
 		if err != nil || int(n) > len(o.Client) {
 			return o, "", errors.New("invalid length of the client id")
@@ -239,7 +242,8 @@ func (l *leader) deletedTopics(topics []message.TopicID) []message.TopicID {
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, rpc.Timeout)
 	defer cancel()
-	if topics = slices.DeleteFunc(topics, exists); len(topics) == 0 || l.svc.Barrier(ctx) != nil {
+	topics = slices.DeleteFunc(topics, exists)
+	if len(topics) == 0 || l.svc.Barrier(ctx) != nil {
 		return nil
 	}
 	return slices.DeleteFunc(topics, exists)

@@ -138,7 +138,8 @@ func (l *link) run(ctx context.Context) {
 			continue
 		}
 		again, cause := l.send(ctx, calls)
-		if again = slices.DeleteFunc(again, l.redirect); len(again) > 0 {
+		again = slices.DeleteFunc(again, l.redirect)
+		if len(again) > 0 {
 			l.requeue(again, cause)
 			if cause != nil {
 				Sleep(ctx, RetryDelay)
@@ -166,12 +167,14 @@ func (l *link) take() []*Call {
 	defer l.mu.Unlock()
 	n, bytes := 0, 0
 	for ; n < len(l.queue) && n < maxRequestOps; n++ {
-		if bytes += l.queue[n].size(); bytes > maxRequestBytes && n > 0 {
+		bytes += l.queue[n].size()
+		if bytes > maxRequestBytes && n > 0 {
 			break
 		}
 	}
 	calls := l.queue[:n:n]
-	if l.queue, l.sending = l.queue[n:], n > 0; len(l.queue) == 0 {
+	l.queue, l.sending = l.queue[n:], n > 0
+	if len(l.queue) == 0 {
 		l.queue = nil
 	}
 	return calls

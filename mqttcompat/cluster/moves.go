@@ -96,7 +96,8 @@ func (c *Cluster) awaitRound(ctx context.Context, shard image.ShardID) error {
 // followMoves notes the partitions that are moving, and indexes the records again if one has arrived or left.
 func (r *round) followMoves() {
 	var completed uint64
-	if r.moving, completed = r.store.Moves(); completed == r.completedMoves && r.startsMerged {
+	r.moving, completed = r.store.Moves()
+	if completed == r.completedMoves && r.startsMerged {
 		return
 	}
 	// States fails only if its callback does.
@@ -169,7 +170,8 @@ func (c *Cluster) follow(call *Call, result *Result) {
 	next, rest := &Call{Op: call.Op, Broken: call.Broken}, *result
 	next.Since, rest.Follow = result.Since, result.Follow[1:]
 	next.Done = func(r *Result) {
-		if rest.Deleted = rest.Deleted || r.Deleted; r.Status != OK {
+		rest.Deleted = rest.Deleted || r.Deleted
+		if r.Status != OK {
 			call.finish(r)
 			return
 		}

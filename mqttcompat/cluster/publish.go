@@ -82,7 +82,8 @@ func (r *round) publish(op *Op, result *Result) {
 		r.appends.batches = append(r.appends.batches, b)
 	}
 	b.ops, b.results, b.bytes = append(b.ops, op), append(b.results, result), b.bytes+size
-	if t.last = b; once {
+	t.last = b
+	if once {
 		t.last = nil
 	}
 }
@@ -133,7 +134,8 @@ func (r *round) awaitAppends() (unknown error) {
 			result.Status = retry
 		}
 		for i, op := range b.ops {
-			if *b.results[i] = result; err == nil && op.Name != "" {
+			*b.results[i] = result
+			if err == nil && op.Name != "" {
 				r.second = append(r.second, func() { r.retain(op, at.BaseOffset+message.Offset(i)) })
 			}
 		}

@@ -57,7 +57,8 @@ func (x *retainedIndex) account(e *retainedEntry, sign int) {
 	if x.topics == nil {
 		x.topics = map[message.TopicID]int{}
 	}
-	if x.topics[e.Queue.Topic] += sign; x.topics[e.Queue.Topic] == 0 {
+	x.topics[e.Queue.Topic] += sign
+	if x.topics[e.Queue.Topic] == 0 {
 		delete(x.topics, e.Queue.Topic)
 	}
 }
@@ -75,7 +76,8 @@ func (x *retainedIndex) set(e retainedEntry) {
 		return
 	}
 	chunk := slices.Insert(x.chunks[i], at, e)
-	if x.chunks[i] = chunk; len(chunk) > maxChunk {
+	x.chunks[i] = chunk
+	if len(chunk) > maxChunk {
 		x.chunks = slices.Replace(x.chunks, i, i+1, slices.Clone(chunk[:maxChunk/2]), slices.Clone(chunk[maxChunk/2:]))
 	}
 }
@@ -87,7 +89,8 @@ func (x *retainedIndex) remove(name string) bool {
 	i, at, found := x.find(name)
 	if found {
 		x.account(&x.chunks[i][at], -1)
-		if x.chunks[i] = slices.Delete(x.chunks[i], at, at+1); len(x.chunks[i]) == 0 {
+		x.chunks[i] = slices.Delete(x.chunks[i], at, at+1)
+		if len(x.chunks[i]) == 0 {
 			x.chunks = slices.Delete(x.chunks, i, i+1)
 		}
 	}

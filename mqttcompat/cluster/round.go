@@ -138,7 +138,8 @@ func (r *round) accept(e *envelope) {
 			result.Status = retry
 			continue
 		}
-		if result.Status = r.fences.admit(op, &e.checked); result.Status == OK {
+		result.Status = r.fences.admit(op, &e.checked)
+		if result.Status == OK {
 			r.apply(op, result, budget)
 			r.split()
 		}

@@ -111,7 +111,8 @@ func (r *round) claim(op *Op, result *Result, budget *responseBudget) {
 	r.epochs++
 	claimed.Epoch, claimed.Connected = r.term<<epochBits|r.epochs, r.clock()
 	claimed.ID = claimed.Epoch
-	if e = r.sessions[claimed.Client]; e != nil {
+	e = r.sessions[claimed.Client]
+	if e != nil {
 		e.stopTimer()
 		claimed.ID = e.ID
 	} else if limit := r.Options().MaxSessions; len(r.sessions) >= limit {
@@ -219,7 +220,8 @@ func (r *round) disconnect(e *entry) {
 	if e.Disconnected == 0 {
 		e.Disconnected = r.clock()
 	}
-	if r.advance(e); r.sessions[e.Client] == e {
+	r.advance(e)
+	if r.sessions[e.Client] == e {
 		r.putSession(e)
 	}
 }
@@ -227,7 +229,8 @@ func (r *round) disconnect(e *entry) {
 // advance takes the next step of a disconnected session: it publishes the will, removes the session, or waits for the
 // time of either.
 func (r *round) advance(e *entry) {
-	if e.stopTimer(); e.Disconnected == 0 || e.publishing {
+	e.stopTimer()
+	if e.Disconnected == 0 || e.publishing {
 		return
 	}
 	due := e.Disconnected + e.Expiry
@@ -284,7 +287,8 @@ func (r *round) list(op *Op, result *Result) {
 		if !strings.HasPrefix(client, op.Name) || client <= op.Owner.Client || beyond != "" && client > beyond {
 			continue
 		}
-		if clients = append(clients, client); len(clients) > 2*op.Limit {
+		clients = append(clients, client)
+		if len(clients) > 2*op.Limit {
 			slices.Sort(clients)
 			clients, beyond = clients[:op.Limit], clients[op.Limit]
 		}

@@ -53,7 +53,8 @@ func (r *round) setStarts(group string, starts Positions) {
 	if r.starts == nil {
 		r.starts = map[string]Positions{}
 	}
-	if r.starts[group] = starts; starts == nil {
+	r.starts[group] = starts
+	if starts == nil {
 		r.delete(shareRecords + group)
 		return
 	}
@@ -103,7 +104,8 @@ func (r *round) disown(key string) {
 	if !member {
 		return
 	}
-	if r.members[group]--; r.members[group] > 0 {
+	r.members[group]--
+	if r.members[group] > 0 {
 		return
 	}
 	delete(r.members, group)
@@ -207,7 +209,8 @@ type member struct {
 
 func (m *member) Sources(ctx context.Context) ([]*lease.Source, error) {
 	var joined bool
-	if m.start, joined = storedStarts(m.source.Store, m.request.Group).Of(m.request.Queue); !joined {
+	m.start, joined = storedStarts(m.source.Store, m.request.Group).Of(m.request.Queue)
+	if !joined {
 		return nil, fault.New(fault.NotFound, "the shared subscription has no members")
 	}
 	sources := []*lease.Source{&m.source}

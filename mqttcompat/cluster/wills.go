@@ -54,7 +54,8 @@ func (l *leader) startWills() {
 				return
 			}
 			l.post(func(r *round) {
-				if r.wills.publishing--; r.sessions[e.Client] == e {
+				r.wills.publishing--
+				if r.sessions[e.Client] == e {
 					e.Will, e.publishing = nil, false
 					r.disconnect(e)
 				}

@@ -71,7 +71,8 @@ func costOf(key int16, size, entries int) int64 {
 // makes progress, never behind a long poll.
 func (b *budget) admit(c *Conn, cost int64) (*charge, error) {
 	if cost <= freeBytes {
-		if c.pipelined += cost; c.pipelined > pipelinedBytes {
+		c.pipelined += cost
+		if c.pipelined > pipelinedBytes {
 			c.awaitResponses()
 		}
 		return nil, nil
@@ -124,7 +125,8 @@ func (c *charge) shrink(bytes int64) {
 		return
 	}
 	c.pool.free.Release(c.bytes - bytes)
-	if c.bytes = bytes; bytes == 0 {
+	c.bytes = bytes
+	if bytes == 0 {
 		close(c.released)
 	}
 }
@@ -148,7 +150,8 @@ func (c *charge) cover(conn context.Context, build wire.Deferred) wire.Deferred 
 		}
 		done := reply.Done
 		reply.Done = func() {
-			if c.release(); done != nil {
+			c.release()
+			if done != nil {
 				done()
 			}
 		}

@@ -59,7 +59,8 @@ func (c *Conn) Pause(wait time.Duration) {
 // awaitPause blocks until the pause ends or the connection closes.
 func (c *Conn) awaitPause() {
 	until := c.pausedUntil.Load()
-	if c.paused = false; until != 0 {
+	c.paused = false
+	if until != 0 {
 		c.paused = c.sleep(time.Until(time.Unix(0, until)))
 		c.pausedUntil.CompareAndSwap(until, 0)
 	}

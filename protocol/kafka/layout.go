@@ -58,7 +58,8 @@ func (l layout) skip(r *reader, weight int) (entries int) {
 			r.take(f.size)
 		case textField:
 			left := len(r.rest)
-			if r.skipString(); weight > 0 {
+			r.skipString()
+			if weight > 0 {
 				weight = max(weight, min(1+(left-len(r.rest))/nameBytesPerEntry, maxWeight))
 			}
 		case bytesField:

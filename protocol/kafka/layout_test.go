@@ -45,7 +45,8 @@ func TestLayoutsMatchCodec(t *testing.T) {
 		} {
 			step()
 			r := reader{rest: request.AppendTo(nil), compact: request.IsFlexible()}
-			if layoutOf(request.Key(), version).skip(&r, 0); r.failed || len(r.rest) > 0 {
+			layoutOf(request.Key(), version).skip(&r, 0)
+			if r.failed || len(r.rest) > 0 {
 				t.Errorf("%s v%d: failed %v, %d bytes left", kmsg.NameForKey(request.Key()), version, r.failed,
 					len(r.rest))
 			}

@@ -132,11 +132,14 @@ func (s *Server) handleSASLHandshake(conn *Conn, frame wire.Frame, row *servedAP
 		response.ErrorCode = errorUnsupportedMechanism
 		err = fmt.Errorf("%w: unsupported SASL mechanism %.64q; listener %s accepts %s (sasl.enabled.mechanisms)",
 			wire.ErrAuth, requested, conn.Listener(), strings.Join(l.Mechanisms, ", "))
-	} else if l.exchange, l.raw = l.begin(requested), h.Version == 0; l.user != "" && requested != l.mechanism {
-		l.exchange = sasl.Reject(fmt.Sprintf("cannot change SASL mechanism from %s to %s during re-authentication",
-			l.mechanism, requested))
 	} else {
-		l.mechanism = requested
+		l.exchange, l.raw = l.begin(requested), h.Version == 0
+		if l.user != "" && requested != l.mechanism {
+			l.exchange = sasl.Reject(fmt.Sprintf("cannot change SASL mechanism from %s to %s during re-authentication",
+				l.mechanism, requested))
+		} else {
+			l.mechanism = requested
+		}
 	}
 	return cmp.Or(s.queue(frame, row, h, &Request{Conn: conn, Received: time.Now()}, Now(response)), err)
 }

@@ -50,7 +50,8 @@ func TestStringsAreValidUTF8(t *testing.T) {
 			t.Errorf("%s: %v", kmsg.NameForKey(request.Key()), err)
 		}
 		eachString(v, func(s reflect.Value) {
-			if strings++; s.String() != "caf�" {
+			strings++
+			if s.String() != "caf�" {
 				t.Errorf("%s has a string %q", kmsg.NameForKey(request.Key()), s)
 			}
 		})

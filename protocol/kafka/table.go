@@ -28,7 +28,8 @@ type API struct {
 func (a API) firstFlexible() int16 {
 	request := kmsg.RequestForKey(int16(a.Key))
 	for v := a.Min; v <= a.Max; v++ {
-		if request.SetVersion(v); request.IsFlexible() {
+		request.SetVersion(v)
+		if request.IsFlexible() {
 			return v
 		}
 	}

@@ -163,7 +163,8 @@ func (r *reader) bit(property uint32) byte {
 func (r *reader) varint() (n uint32) {
 	for i := range 4 {
 		b := r.u8()
-		if n |= uint32(b&0x7f) << (7 * i); b < 0x80 {
+		n |= uint32(b&0x7f) << (7 * i)
+		if b < 0x80 {
 			if b == 0 && i > 0 && r.version == V5 {
 				r.fail(MalformedPacket, "a variable byte integer is padded")
 			}
@@ -207,7 +208,8 @@ func (r *reader) more(count int) bool {
 // outcome reads a reason code and properties, both of which are optional.
 func (r *reader) outcome(p *Properties, allowed uint64) (reason Reason) {
 	if r.version == V5 && len(r.rest) > 0 {
-		if reason = Reason(r.u8()); len(r.rest) > 0 {
+		reason = Reason(r.u8())
+		if len(r.rest) > 0 {
 			p.decode(r, allowed)
 		}
 	}
@@ -237,7 +239,8 @@ func (p *Connect) decode(r *reader) {
 	if hasWill {
 		p.Will = &Publish{QoS: willQoS, Retain: flags&0x20 != 0}
 		p.Will.Properties.decode(r, willProperties)
-		if p.Will.Topic, p.Will.Payload = r.text(), r.binary(); !ValidName(p.Will.Topic) {
+		p.Will.Topic, p.Will.Payload = r.text(), r.binary()
+		if !ValidName(p.Will.Topic) {
 			r.fail(InvalidTopicName, "the will topic is empty or contains a wildcard")
 		}
 	}
@@ -266,7 +269,8 @@ func (p *Publish) decode(r *reader) {
 	if p.QoS == 3 || p.QoS == 0 && p.Dup {
 		r.fail(MalformedPacket, "invalid flags 0x%x", r.flags)
 	}
-	if p.Topic = r.text(); p.QoS > 0 {
+	p.Topic = r.text()
+	if p.QoS > 0 {
 		p.ID = r.id()
 	}
 	p.Properties.decode(r, publishProperties)

@@ -67,7 +67,8 @@ func (p *Connect) encode(b []byte, _ Version) []byte {
 func (p *ConnAck) encode(b []byte, v Version) []byte {
 	code := int(p.Reason)
 	if v != V5 {
-		if code = slices.Index(returnCodes, p.Reason); code < 0 {
+		code = slices.Index(returnCodes, p.Reason)
+		if code < 0 {
 			code = slices.Index(returnCodes, ServerUnavailable)
 		}
 	}
@@ -76,7 +77,8 @@ func (p *ConnAck) encode(b []byte, v Version) []byte {
 
 // encode appends the variable header; AppendPublish adds the payload.
 func (p *Publish) encode(b []byte, v Version) []byte {
-	if b = appendString(b, p.Topic); p.QoS > 0 {
+	b = appendString(b, p.Topic)
+	if p.QoS > 0 {
 		b = binary.BigEndian.AppendUint16(b, p.ID)
 	}
 	return p.Properties.encode(b, v)
@@ -92,7 +94,8 @@ func appendOutcome(b []byte, v Version, reason Reason, p *Properties) []byte {
 		return b
 	}
 	start := len(b)
-	if b = p.encode(append(b, byte(reason)), v); len(b) == start+2 && reason == Success {
+	b = p.encode(append(b, byte(reason)), v)
+	if len(b) == start+2 && reason == Success {
 		return b[:start]
 	}
 	return b

@@ -120,7 +120,8 @@ func (p *Properties) decodeOne(r *reader, id uint32) {
 	case contentType:
 		p.ContentType = r.text()
 	case responseTopic:
-		if p.ResponseTopic = r.text(); !ValidName(p.ResponseTopic) {
+		p.ResponseTopic = r.text()
+		if !ValidName(p.ResponseTopic) {
 			r.fail(ProtocolError, "the response topic is empty or contains a wildcard")
 		}
 	case correlationData:
@@ -134,7 +135,8 @@ func (p *Properties) decodeOne(r *reader, id uint32) {
 	case serverKeepAlive:
 		p.ServerKeepAlive = new(r.u16())
 	case authMethod:
-		if p.AuthMethod = r.text(); p.AuthMethod == "" {
+		p.AuthMethod = r.text()
+		if p.AuthMethod == "" {
 			r.fail(BadAuthMethod, "the authentication method is empty")
 		}
 	case authData:

@@ -370,7 +370,8 @@ func readFrame(r io.Reader, limit int) ([]byte, error) {
 			b = append(make([]byte, 0, min(size, 4*int64(cap(b)))), b...)
 		}
 		n, err := io.ReadFull(r, b[len(b):cap(b)])
-		if b = b[:len(b)+n]; err != nil {
+		b = b[:len(b)+n]
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -121,11 +121,13 @@ func (p *scanner) escaped(quote byte, start, end int) (string, error) {
 	var unescaped strings.Builder
 	unescaped.Grow(end - start + 96) // enough for most messages' properties after the first separator
 	for {
-		if p.i = end; end == len(p.s) {
+		p.i = end
+		if end == len(p.s) {
 			return "", p.fail("unterminated string")
 		}
 		p.i++
-		if unescaped.WriteString(p.s[start:end]); p.s[end] == quote {
+		unescaped.WriteString(p.s[start:end])
+		if p.s[end] == quote {
 			return unescaped.String(), nil
 		}
 		if err := p.escape(&unescaped); err != nil {

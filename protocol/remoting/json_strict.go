@@ -34,7 +34,8 @@ func DecodeBody(body []byte, v any) error {
 	if n := bytes.Count(body, []byte{'{'}); n > maxJSONObjects {
 		return fmt.Errorf("%w: %d objects of JSON, limit %d", ErrBody, n, maxJSONObjects)
 	}
-	if body = text.DecodeBytes(body); !json.Valid(body) {
+	body = text.DecodeBytes(body)
+	if !json.Valid(body) {
 		var err error
 		if body, err = strictJSON(body); err != nil {
 			return wrapBody(err)
@@ -49,7 +50,8 @@ func DecodeBody(body []byte, v any) error {
 // DecodeResponse is DecodeBody for the response of a broker, which may list all its topics or groups. Only the frame
 // size limits it.
 func DecodeResponse(body []byte, v any) (err error) {
-	if body = text.DecodeBytes(body); !json.Valid(body) {
+	body = text.DecodeBytes(body)
+	if !json.Valid(body) {
 		if body, err = strictJSON(body); err != nil {
 			return err
 		}

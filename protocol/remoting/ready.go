@@ -56,7 +56,8 @@ func (c *Conn) onEvent(r *Request, quick bool) {
 		c.respondAsync(r)
 		return
 	}
-	if a.ready = append(a.ready, r); !a.responding {
+	a.ready = append(a.ready, r)
+	if !a.responding {
 		a.responding = true
 		c.wire.Go(c.respondReady)
 	}

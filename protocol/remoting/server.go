@@ -110,7 +110,8 @@ func (c *Conn) start(r *Request, frame wire.Frame) error {
 		return c.hold(r, len(frame.Bytes))
 	}
 	r.frame = frame
-	switch c.begin(r); {
+	c.begin(r)
+	switch {
 	case r.result.inline:
 		c.respondBatch([]*Request{r})
 	case r.result.event != nil:

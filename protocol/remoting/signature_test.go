@@ -36,7 +36,8 @@ func FuzzSignature(f *testing.F) {
 			}
 			c.Fields[i] = field
 		}
-		if c.Body = append([]byte{0}, c.Body...); c.Signature("pencil") == given {
+		c.Body = append([]byte{0}, c.Body...)
+		if c.Signature("pencil") == given {
 			t.Error("the body is not signed")
 		}
 	})

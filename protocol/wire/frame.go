@@ -209,7 +209,8 @@ func (c *Conn) fillBody(body []byte, from int) error {
 	if c.inBulk(len(body) - from) {
 		end := c.beginBulk()
 		from, err = c.readWhile(body, from, c.inBulk)
-		if end(); err != nil {
+		end()
+		if err != nil {
 			return err
 		}
 	}
@@ -221,7 +222,8 @@ func (c *Conn) fillBody(body []byte, from int) error {
 func (c *Conn) readWhile(body []byte, from int, more func(remaining int) bool) (int, error) {
 	for more(len(body) - from) {
 		n, err := c.readInto(body[from:])
-		if from += n; err != nil && from < len(body) {
+		from += n
+		if err != nil && from < len(body) {
 			return from, c.midFrame(err)
 		}
 	}

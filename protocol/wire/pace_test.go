@@ -78,10 +78,12 @@ func TestFramesReleasePacerSlot(t *testing.T) {
 		if err != nil || !taken() {
 			t.Fatalf("a frame that is being served has no place: %v", err)
 		}
-		if time.Sleep(2 * paceReading); !taken() {
+		time.Sleep(2 * paceReading)
+		if !taken() {
 			t.Error("a frame that has come whole loses its place like one of a slow client")
 		}
-		if f.Release(); taken() {
+		f.Release()
+		if taken() {
 			t.Error("a released frame keeps its place")
 		}
 		if _, err := c.ReadFrame(); err == nil || taken() {

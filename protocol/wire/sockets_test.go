@@ -60,7 +60,8 @@ func TestSockets(t *testing.T) {
 	}
 	late, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(t, err)
-	if all.Add(late); responds(late) {
+	all.Add(late)
+	if responds(late) {
 		t.Error("a socket that comes too late is open")
 	}
 }

@@ -41,7 +41,8 @@ func (w *workers) run(f func()) {
 // shrink stops the goroutines that stayed idle for the last shrinkRuns runs. The caller must hold mu.
 func (w *workers) shrink() {
 	w.spare = min(w.spare, max(len(w.idle)-1, 0))
-	if w.runs++; w.runs < shrinkRuns {
+	w.runs++
+	if w.runs < shrinkRuns {
 		return
 	}
 	for _, next := range w.idle[:w.spare] {

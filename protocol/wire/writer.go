@@ -96,7 +96,8 @@ func (c *Conn) becomeWriter(size int64) bool {
 func (c *Conn) leaveWriting() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.writing = false; len(c.queue) > 0 {
+	c.writing = false
+	if len(c.queue) > 0 {
 		c.startWriter()
 	}
 	c.wakeWaiting()

@@ -76,7 +76,8 @@ func ParseSetting(name string, raw json.RawMessage) (value string, err error) {
 	case json.Unmarshal(raw, &value) != nil:
 		return "", errors.New("must be a string")
 	case choices[name] != nil:
-		if value = strings.ToUpper(value); !slices.Contains(choices[name], value) {
+		value = strings.ToUpper(value)
+		if !slices.Contains(choices[name], value) {
 			return "", fmt.Errorf("must be one of %s", strings.Join(choices[name], ", "))
 		}
 	}

@@ -238,7 +238,8 @@ func SetAccess(ctx context.Context, r *handler.Request) error {
 			for _, a := range of {
 				about[a.Pattern] = true
 			}
-			if rules = append(rules, of...); len(rules) > controller.MaxACLsPerCommand {
+			rules = append(rules, of...)
+			if len(rules) > controller.MaxACLsPerCommand {
 				return errTooManyRules
 			}
 		}

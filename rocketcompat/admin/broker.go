@@ -92,7 +92,8 @@ func Followers(r *handler.Request) *remoting.Command {
 			Address: fmt.Sprintf("replica %d", id), Acknowledged: at, Behind: info.Last - at,
 			InSync: p.Active && !p.Learner && !slices.Contains(shard.Behind, uint64(id)),
 		}
-		if info.Followers = append(info.Followers, one); one.InSync {
+		info.Followers = append(info.Followers, one)
+		if one.InSync {
 			info.InSync++
 		}
 	}

@@ -203,7 +203,8 @@ func deliverAll(ctx context.Context, store *rocketcore.Store, queues []message.Q
 			return sum, err
 		}
 		n, err := deliverNow(ctx, store, list...)
-		if sum += n; err != nil {
+		sum += n
+		if err != nil {
 			return sum, err
 		}
 		o.After = list[len(list)-1]

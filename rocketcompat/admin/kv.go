@@ -144,7 +144,8 @@ func ListKVs(ctx context.Context, r *handler.Request) *remoting.Command {
 	table, prefix := map[string]string{}, route.KVRecords+namespace+"\x00"
 	view := r.Node.Guard.ClusterView(&r.Caller)
 	err = store.States(prefix, func(key string, value []byte) error {
-		if key = strings.TrimPrefix(key, prefix); namespace != route.OrderNamespace || !view.HidesTopic(key) {
+		key = strings.TrimPrefix(key, prefix)
+		if namespace != route.OrderNamespace || !view.HidesTopic(key) {
 			table[key] = string(value)
 		}
 		return nil

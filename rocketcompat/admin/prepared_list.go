@@ -75,7 +75,8 @@ func readablePrepared(
 	for {
 		some := store.PreparedMessages(after, maxPreparedPage)
 		for _, h := range some {
-			if after = h.Position; len(found) < limit && canRead(r, img, h.Key) {
+			after = h.Position
+			if len(found) < limit && canRead(r, img, h.Key) {
 				found = append(found, h)
 			}
 		}

@@ -69,7 +69,8 @@ func QueueEntries(ctx context.Context, r *handler.Request) *remoting.Command {
 						Position: int64(b.Position) + int64(record.OffsetDelta), Bytes: int32(b.Size / b.Count),
 						TagHash: message.TagHash(record.Tag()), Wanted: matched,
 					})
-					if left--; match.OverBudget() {
+					left--
+					if match.OverBudget() {
 						left = 0
 					}
 					return left > 0

@@ -267,7 +267,8 @@ func TimeSpans(ctx context.Context, r *handler.Request) *remoting.Command {
 		span := remoting.TimeSpan{Queue: name, Min: f.Consume.StoreTime(ctx, q, b.Start),
 			Max: f.Consume.StoreTime(ctx, q, b.Stable-1)}
 		at := lags[q].Next
-		if span.Consumed = f.Consume.StoreTime(ctx, q, at-1); at <= b.Start {
+		span.Consumed = f.Consume.StoreTime(ctx, q, at-1)
+		if at <= b.Start {
 			span.Consumed = span.Min
 		}
 		span.Delay = lag.Age(lags[q].Since, f.Now().UnixMilli())
@@ -330,7 +331,8 @@ func topicsWith(img *image.Image, offsets map[message.Queue]int64) []*image.Topi
 func splitNames(list, separator string) []string {
 	var names []string
 	for name := range strings.SplitSeq(list, separator) {
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			names = append(names, name)
 		}
 	}

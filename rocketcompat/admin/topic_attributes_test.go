@@ -32,7 +32,8 @@ func TestAttributes(t *testing.T) {
 		ops, configs, err := attributeChanges(map[string]string{tc.change: tc.value})
 		sets := ""
 		for _, op := range ops {
-			if sets = op.Name + "-"; op.Value != nil {
+			sets = op.Name + "-"
+			if op.Value != nil {
 				sets = op.Name + "=" + *op.Value
 			}
 		}

@@ -142,7 +142,8 @@ func setTopic(ctx context.Context, f *handler.Node, endpoint route.Endpoint, t t
 			return err
 		}
 	}
-	if ops = t.shapeOps(img, have, broker); len(ops) == 0 {
+	ops = t.shapeOps(img, have, broker)
+	if len(ops) == 0 {
 		return nil
 	}
 	return controller.AlterTopic(ctx, f.Node, controller.ConfigChange{Name: have.Name, Ops: ops, Broker: broker})

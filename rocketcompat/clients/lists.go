@@ -51,7 +51,8 @@ func newClientLists(node image.NodeID, shardsOf func(group string) (current, pre
 func (l *clientLists) begin(shard image.ShardID) (list *group.Clients, begun bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if list = l.shards[shard]; list != nil {
+	list = l.shards[shard]
+	if list != nil {
 		return list, false
 	}
 	list = group.NewClients(rand.Uint64())

@@ -76,7 +76,8 @@ func TestClientsAreAnnouncedToOldNodes(t *testing.T) {
 		}
 		m, err := decodePeerMessage(b)
 		if err == nil {
-			if received <- m; m.Number == 1 {
+			received <- m
+			if m.Number == 1 {
 				err = errUnknownPeer
 			}
 		}

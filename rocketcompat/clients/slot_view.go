@@ -59,7 +59,8 @@ func (v *slotView) advance(img *image.Image, now time.Time) (changed bool, settl
 		h, handingOver := was.handovers[slot]
 		switch from := was.img.SlotShard(slot); {
 		case from != s.Shard:
-			if changed = true; from != image.NoShard {
+			changed = true
+			if from != image.NoShard {
 				next.handovers[slot] = handover{from, now.Add(handoverTime)}
 			}
 		case handingOver && now.Before(h.until):

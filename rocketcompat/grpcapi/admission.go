@@ -72,11 +72,14 @@ type reservation struct {
 func (r *reservation) acquire(ctx context.Context, size int64) error {
 	if window := min(size, streamWindow); r.conn.reserved.Add(window) <= connectionBytes {
 		r.own = window
-	} else if r.conn.reserved.Add(-window); r.from.windows.TryAcquire(window) {
-		r.window = window
 	} else {
-		return status.Error(codes.ResourceExhausted,
-			"the node has reached its memory limit for gRPC requests; send fewer requests concurrently")
+		r.conn.reserved.Add(-window)
+		if r.from.windows.TryAcquire(window) {
+			r.window = window
+		} else {
+			return status.Error(codes.ResourceExhausted,
+				"the node has reached its memory limit for gRPC requests; send fewer requests concurrently")
+		}
 	}
 	if size <= streamWindow {
 		return nil

@@ -37,7 +37,8 @@ func (s *Server) client(ctx context.Context) (*client, error) {
 			Endpoint: s.registry.Endpoint(conn.Listener().Name(), conn.Local()),
 		},
 	}
-	if c.session = s.sessions.find(c.key()); c.session != nil {
+	c.session = s.sessions.find(c.key())
+	if c.session != nil {
 		c.session.touch()
 	}
 	return c, nil

@@ -34,7 +34,8 @@ func TestJump(t *testing.T) {
 			before, after := jump(key, n), jump(key, n+1)
 			chosen[after]++
 			if before != after {
-				if moved++; after != n {
+				moved++
+				if after != n {
 					t.Fatalf("of %d queues, a new one moves group %d from queue %d to %d", n, key, before, after)
 				}
 			}

@@ -121,7 +121,8 @@ func (s *session) learn(states []sessionState, now time.Time) {
 		if seen := now.Add(-state.Idle); seen.After(known.seen) {
 			known.seen = seen
 		}
-		if known.streaming = known.streaming || state.Streaming; state.Registered {
+		known.streaming = known.streaming || state.Streaming
+		if state.Registered {
 			known.registered = now
 		}
 	}

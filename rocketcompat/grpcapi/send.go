@@ -128,7 +128,8 @@ func checkMessage(m *v2.Message) error {
 		}
 	}
 	for _, key := range p.GetKeys() {
-		if bytes += len(key); isMalformed(key) {
+		bytes += len(key)
+		if isMalformed(key) {
 			return reject(v2.Code_ILLEGAL_MESSAGE_KEY, "key %q is blank, or has control characters", fault.Clip(key))
 		}
 	}

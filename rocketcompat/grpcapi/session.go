@@ -96,7 +96,8 @@ func (t *sessions) remove(s *session) bool {
 		return false
 	}
 	delete(t.byKey, s.sessionKey)
-	if t.counts[s.origin]--; t.counts[s.origin] == 0 {
+	t.counts[s.origin]--
+	if t.counts[s.origin] == 0 {
 		delete(t.counts, s.origin)
 	}
 	return true

@@ -122,7 +122,8 @@ func (c *client) register(ctx context.Context, beat *remoting.Heartbeat) error {
 	known := s.beat
 	s.mu.Unlock()
 	if beat == nil {
-		if beat = known; beat == nil {
+		beat = known
+		if beat == nil {
 			return errNoSettings
 		}
 	} else {

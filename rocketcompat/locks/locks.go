@@ -311,7 +311,8 @@ func (s *shardLocks) begin(name string) *groupLocks {
 func (s *shardLocks) end(name string, g *groupLocks) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if g.changes--; g.changes == 0 && len(g.table) == 0 && !g.unsure {
+	g.changes--
+	if g.changes == 0 && len(g.table) == 0 && !g.unsure {
 		delete(s.groups, name)
 	}
 }

@@ -347,7 +347,8 @@ func (w *lockWorld) handle(to int, name string, r group.LockRequest) ([]group.Qu
 // play runs the given number of events, stops at the first invariant violation, and returns it.
 func (w *lockWorld) play(events int) string {
 	for range events {
-		if w.event(); w.bad != "" {
+		w.event()
+		if w.bad != "" {
 			break
 		}
 	}

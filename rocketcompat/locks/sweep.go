@@ -58,7 +58,8 @@ func (l *Manager) groupsToSweep(s *shardLocks) map[string]bool {
 		if !old && len(g.table) > 0 && !kept[name] && here[l.host.coordinates(name)] {
 			g.unsure = true // the group was deleted while a departed member could still return
 		}
-		if delete(names, name); g.unsure || g.legacy && !old || len(g.table.unexpired(now)) < len(g.table) {
+		delete(names, name)
+		if g.unsure || g.legacy && !old || len(g.table.unexpired(now)) < len(g.table) {
 			names[name] = true
 		}
 	}

@@ -39,7 +39,8 @@ func (l *Manager) freed(s *shardLocks, name string) {
 	free := false
 	if w := s.waits[name]; w != nil {
 		left := s.untilFirstExpiry(name, w, l.now())
-		if free = left <= 0; free {
+		free = left <= 0
+		if free {
 			w.alarm.Stop()
 			delete(s.waits, name)
 		} else {

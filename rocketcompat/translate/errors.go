@@ -73,7 +73,8 @@ func Error(response *remoting.Command) error {
 		}
 	}
 	if kind == fault.Unauthorized || kind == fault.Forbidden {
-		if kind = fault.Forbidden; strings.HasSuffix(response.Remark, access.DenialHint) {
+		kind = fault.Forbidden
+		if strings.HasSuffix(response.Remark, access.DenialHint) {
 			kind = fault.Unauthorized
 		}
 	}

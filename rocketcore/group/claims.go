@@ -85,7 +85,8 @@ func (c *claims) add(now time.Time, claim *Claim) {
 		r = &readers{map[string]time.Time{}, map[string]time.Time{}, map[string]time.Time{}}
 		c.groups[claim.Group][claim.Topic] = r
 	}
-	switch c.count++; {
+	c.count++
+	switch {
 	case !claim.Leases:
 		r.pull[claim.Client] = now
 	case claim.FollowsMode:

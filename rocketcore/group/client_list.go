@@ -159,7 +159,8 @@ func (l *ClientList) After(p Cursor) (Changes, bool) {
 			continue
 		}
 		client := &l.clients[c.key].Client
-		if size += len(client.Details); size > changesBytes && len(out.Clients) > 0 {
+		size += len(client.Details)
+		if size > changesBytes && len(out.Clients) > 0 {
 			out.More = true
 			break
 		}

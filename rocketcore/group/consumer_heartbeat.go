@@ -102,9 +102,10 @@ func (m *Machine) serveHeartbeat(g *group, h *ConsumerHeartbeat, result *Heartbe
 	m.timers.set(&mem.session, m.now.Add(h.Session))
 	c.store()
 	result.Epoch, result.Interval = mem.epoch, c.interval(mem, h.Interval)
-	if result.Assigned = h.full() || !slices.EqualFunc(before, mem.has, func(a, b ownedPartition) bool {
+	result.Assigned = h.full() || !slices.EqualFunc(before, mem.has, func(a, b ownedPartition) bool {
 		return a.Queue == b.Queue
-	}); result.Assigned {
+	})
+	if result.Assigned {
 		result.Queues = queuesHeld(mem.has)
 	}
 	return g, nil

@@ -151,7 +151,8 @@ func (w *world) run(d time.Duration) {
 			w.check()
 			continue
 		}
-		if w.now = next; c == nil {
+		w.now = next
+		if c == nil {
 			return
 		}
 		c.act()
@@ -480,7 +481,8 @@ func (c *actor) sync(joined *Joined) {
 			}
 		}
 		c.take()
-		if c.in(time.Second, nil); gives {
+		c.in(time.Second, nil)
+		if gives {
 			c.in(0, c.join) // as cooperative consumers do
 		}
 	})

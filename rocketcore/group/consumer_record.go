@@ -81,7 +81,8 @@ func (mem *consumerMember) fields(f *fields.Codec) {
 	for i, q := range mem.target {
 		target[i].Queue = q
 	}
-	if holdingFields(f, &target); f.Decoding() {
+	holdingFields(f, &target)
+	if f.Decoding() {
 		mem.target = queuesHeld(target)
 	}
 	if f.More(mem.classic != nil) {
@@ -131,7 +132,8 @@ func (c *consumerGroup) decode(record []byte) error {
 	c.share, c.g.state = r.U8() == shareVersion, State(r.U8())
 	c.epoch, c.g.since, c.assigned, c.digest, c.assignor = int32(r.U32()), int64(r.U64()), int32(r.U32()), r.U64(),
 		r.Text()
-	if c.g.protocolType = c.protocolType(); !r.Done() || c.g.state != Empty && c.g.state != Stable {
+	c.g.protocolType = c.protocolType()
+	if !r.Done() || c.g.state != Empty && c.g.state != Stable {
 		return ErrMalformed
 	}
 	return nil

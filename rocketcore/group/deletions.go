@@ -33,7 +33,8 @@ func (h *Host) DeleteOffsets(group string, topics []OffsetDelete) Future[Offsets
 		i := item{group: group, done: func(err error) { out.Topics = orAll(out.Topics, err); a.c <- out }}
 		var gone []message.Queue
 		for n, t := range topics {
-			if out.Topics[n] = l.machine.CheckTopicDelete(group, t.Topic); out.Topics[n] != nil {
+			out.Topics[n] = l.machine.CheckTopicDelete(group, t.Topic)
+			if out.Topics[n] != nil {
 				continue
 			}
 			for _, q := range t.Queues {

@@ -234,7 +234,8 @@ func (g *group) count(mem *member, sign int) {
 	}
 	g.grow(sign * mem.size())
 	for _, p := range mem.protocols {
-		if g.offered[p.Name] += sign; g.offered[p.Name] == 0 {
+		g.offered[p.Name] += sign
+		if g.offered[p.Name] == 0 {
 			delete(g.offered, p.Name)
 		}
 	}

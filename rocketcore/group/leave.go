@@ -58,7 +58,8 @@ func (g *group) classicLeave(l *Leave, errs []error) {
 			continue
 		}
 		mem, err := g.findLeaving(target)
-		if errs[i] = err; err != nil {
+		errs[i] = err
+		if err != nil {
 			continue
 		}
 		g.note("member " + mem.id + " left" + reasonSuffix(target.Reason))

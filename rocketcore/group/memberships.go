@@ -64,7 +64,8 @@ func (x memberIndex) add(mem anyMember, g *group) {
 
 func (x memberIndex) remove(mem anyMember) {
 	at := mem.address()
-	if delete(x[at], mem); len(x[at]) == 0 {
+	delete(x[at], mem)
+	if len(x[at]) == 0 {
 		delete(x, at)
 	}
 }

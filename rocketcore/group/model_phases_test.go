@@ -198,7 +198,8 @@ func (g *model) Leave(c Call, l *Leave) {
 				me, err = g.members[n], nil
 			}
 		}
-		if texts[i] = verdict(err); err == nil {
+		texts[i] = verdict(err)
+		if err == nil {
 			g.remove(me)
 			gone = true
 		}

@@ -98,7 +98,8 @@ func (t *LockTables) set(group string, s *ShardLocks) {
 		return
 	}
 	// An empty entry needs no fencing: no client relies on it, so any leader may send the next update.
-	if delete(shards, s.Shard); len(shards) == 0 {
+	delete(shards, s.Shard)
+	if len(shards) == 0 {
 		delete(t.groups, group)
 	}
 }

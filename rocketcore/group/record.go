@@ -145,7 +145,8 @@ func (g *group) decode(record []byte) error {
 		}
 		g.add(mem)
 	}
-	if g.leader = leader; (g.byID[leader] == nil) != (leader == "") ||
+	g.leader = leader
+	if (g.byID[leader] == nil) != (leader == "") ||
 		(len(g.members) == 0) != (g.state == Empty) || g.state != Empty && !g.offeredByAll(g.protocol) {
 		return ErrMalformed
 	}
@@ -168,7 +169,8 @@ func protocolFields(f *fields.Codec, protocols *[]Protocol) {
 
 // copiedBytes is a byte field that does not retain the record, and is nil if it is empty.
 func copiedBytes(f *fields.Codec, v *[]byte) {
-	if f.Bytes(v); f.Decoding() {
+	f.Bytes(v)
+	if f.Decoding() {
 		*v = append([]byte(nil), *v...)
 	}
 }

@@ -187,7 +187,8 @@ func (s *script) join(d *block) *Join {
 	}
 	if j.Member == "" {
 		j.NewID = d.CmdArgs[0].Key
-		if s.ids[j.NewID]++; s.ids[j.NewID] > 1 {
+		s.ids[j.NewID]++
+		if s.ids[j.NewID] > 1 {
 			j.NewID += fmt.Sprintf(".%d", s.ids[j.NewID])
 		}
 	}
@@ -520,7 +521,8 @@ func checkConsumers(c *consumerGroup) error {
 			return fmt.Errorf("member %s cannot be found, or has no timer", mem.id)
 		}
 		for _, h := range slices.Concat(mem.has, mem.revoking) {
-			if held++; c.held[h.Queue] != mem {
+			held++
+			if c.held[h.Queue] != mem {
 				return fmt.Errorf("%v is member %s's and noted for another one", h.Queue, mem.id)
 			}
 		}

@@ -176,7 +176,8 @@ func (h *Host) dropEnded(l *leadership, e *TransactionEnd, ended []*pendingOffse
 }
 
 func (l *leadership) dropPending(group string, producerID int64) {
-	if delete(l.pending[group], producerID); len(l.pending[group]) == 0 {
+	delete(l.pending[group], producerID)
+	if len(l.pending[group]) == 0 {
 		delete(l.pending, group)
 	}
 }

@@ -79,7 +79,8 @@ func (h *Host) storeSome() bool {
 func (h *Host) nextItems() (l *leadership, items []item, steps []Step) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if l = h.leading; l == nil {
+	l = h.leading
+	if l == nil {
 		return nil, nil, nil
 	}
 	bytes := 0
@@ -96,7 +97,8 @@ func (h *Host) nextItems() (l *leadership, items []item, steps []Step) {
 		l.queue[0] = item{}
 		l.queue = l.queue[1:]
 	}
-	if l.storing = len(items) > 0; !l.storing {
+	l.storing = len(items) > 0
+	if !l.storing {
 		l.queue = nil
 	}
 	return l, items, steps
@@ -118,7 +120,8 @@ func (h *Host) stored(l *leadership, items []item, err error) {
 	for _, i := range items {
 		last = max(last, i.write)
 		decided = decided || i.write > 0 || i.decided
-		if l.uncertain[i.group]--; l.uncertain[i.group] <= 0 {
+		l.uncertain[i.group]--
+		if l.uncertain[i.group] <= 0 {
 			delete(l.uncertain, i.group)
 		}
 	}

@@ -71,7 +71,8 @@ func (r *rawRecord) lastKeys() (keys []byte) {
 	h := r.headerWalk()
 	for h.next() {
 		if string(h.name) == PropertyKeys {
-			if keys = h.value; len(keys) == 0 {
+			keys = h.value
+			if len(keys) == 0 {
 				keys = nil
 			}
 		}

@@ -237,7 +237,8 @@ func checkKeep(t *testing.T, b Batch, records []Record, bits uint64) {
 	}
 	index := -1 // index in the batch
 	got, err := b.Keep(fuzzLimits, nil, func(i int) bool {
-		if index++; i != index {
+		index++
+		if i != index {
 			t.Errorf("record %d is picked in place of %d", i, index)
 		}
 		return wants(records[i].OffsetDelta) || i%3 == 0

@@ -89,7 +89,8 @@ func (l DelayLevels) Due(property func(name string) (string, bool), now int64) (
 		case n > (math.MaxInt64-p.from)/p.scale:
 			return math.MaxInt64, 0, nil
 		}
-		if due = p.from + max(n, 0)*p.scale; due <= now {
+		due = p.from + max(n, 0)*p.scale
+		if due <= now {
 			due = 0
 		}
 		return due, 0, nil

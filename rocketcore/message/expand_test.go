@@ -288,7 +288,8 @@ func TestLargeBatchesAreExpandedOneAtATime(t *testing.T) {
 			t.Fatal(err, iterateErr)
 		}
 		open := len(expandingMuch)
-		if it.Close(); during != want || open != want || len(expandingMuch) != 0 {
+		it.Close()
+		if during != want || open != want || len(expandingMuch) != 0 {
 			t.Errorf("the gate has %d and %d holders, want %d; %d afterwards", during, open, want, len(expandingMuch))
 		}
 	}

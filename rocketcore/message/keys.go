@@ -25,7 +25,8 @@ func (b Batch) EachKey(l Limits, do func(key []byte, nth int)) error {
 		buf, leave := takeBuffer(), b.admit()
 		defer giveBuffer(buf)
 		plain, err := expand(*buf, body, b.Codec(), l.MaxExpandedBytes)
-		if leave(); err != nil {
+		leave()
+		if err != nil {
 			return expansionError(err, l.MaxExpandedBytes)
 		}
 		body, *buf = plain, plain

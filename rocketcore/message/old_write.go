@@ -38,7 +38,8 @@ func (w *OldWriter) Begin(b Batch, base Offset) error {
 		return fmt.Errorf("%w: %v is not supported in message sets of format %d", ErrCodec, b.Codec(), w.magic)
 	}
 	w.codec, w.logTime, w.base, w.added, w.latest = b.Codec(), b.IsLogAppendTime(), base, 0, noTimestamp
-	if w.start = w.out.Len(); w.codec != CodecNone {
+	w.start = w.out.Len()
+	if w.codec != CodecNone {
 		var header [oldHeaderBytesV1 + 8]byte
 		w.out.Write(header[:w.headerBytes()+8])
 		w.packed = w.openPacker()
@@ -180,7 +181,8 @@ func (x *xerialWriter) Write(p []byte) (int, error) {
 	for len(p) > 0 {
 		taken := min(len(p), xerialBlockBytes-len(x.plain))
 		x.plain = append(x.plain, p[:taken]...)
-		if p = p[taken:]; len(x.plain) == xerialBlockBytes {
+		p = p[taken:]
+		if len(x.plain) == xerialBlockBytes {
 			x.flush()
 		}
 	}

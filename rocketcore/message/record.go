@@ -37,7 +37,8 @@ func (r *Record) Clone() Record {
 		return all[at:len(all):len(all)]
 	}
 	c.Key, c.Value = own(r.Key), own(r.Value)
-	if c.Headers = nil; len(r.Headers) > 0 {
+	c.Headers = nil
+	if len(r.Headers) > 0 {
 		c.Headers = make([]Header, len(r.Headers))
 	}
 	for i := range r.Headers {

@@ -20,7 +20,8 @@ func (b Batch) MapHeaders(l Limits, replace func(*Record) []Header) (Batch, erro
 	all, records, copied := it.walk.rest, (*buf)[:0], 0 // all[:copied] is already in records
 	for begin := 0; it.Next(); begin = len(all) - len(it.walk.rest) {
 		r := *it.Record()
-		if r.Headers = replace(it.Record()); r.Headers != nil {
+		r.Headers = replace(it.Record())
+		if r.Headers != nil {
 			records = appendRecord(append(records, all[copied:begin]...), &r, int(r.OffsetDelta), b.BaseTimestamp())
 			copied = len(all) - len(it.walk.rest)
 		}
@@ -51,7 +52,8 @@ func (b Batch) Renumber(l Limits) (Batch, error) {
 			c.bytes(1) // attributes
 			c.varlong()
 			head := body[:len(body)-len(c.rest)]
-			if c.varint(); c.failed {
+			c.varint()
+			if c.failed {
 				return fmt.Errorf("%w: record %d is malformed", ErrInvalidRecord, i)
 			}
 			records = binary.AppendVarint(records, int64(len(head)+varintBytes(i)+len(c.rest)))

@@ -78,7 +78,8 @@ func (c *scan) skim(rules *RecordRules, checked *Checked) {
 			break
 		}
 		end := begin + size
-		if at += max(value, 0); (at != end-1 || rest[at] != 0) && !c.skimHeaders(rest, at, end, checked) {
+		at += max(value, 0)
+		if (at != end-1 || rest[at] != 0) && !c.skimHeaders(rest, at, end, checked) {
 			break
 		}
 		checked.MaxTimestamp = max(checked.MaxTimestamp, time)

@@ -131,7 +131,8 @@ func streamable(body []byte, whole int) bool {
 			continue
 		}
 		_, used := zstdBlocks(body)
-		if body = body[used:]; h.HasCheckSum {
+		body = body[used:]
+		if h.HasCheckSum {
 			body = body[min(4, len(body)):]
 		}
 	}

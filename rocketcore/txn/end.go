@@ -71,7 +71,8 @@ func (m *Machine) endNow(now time.Time, t *transaction, r *EndRequest) (Producer
 	if t.state != Ongoing {
 		t.started = now.UnixMilli()
 	}
-	if t.last = t.producer.Epoch; t.last < math.MaxInt16 { // the maximum epoch is never given to a producer
+	t.last = t.producer.Epoch
+	if t.last < math.MaxInt16 { // the maximum epoch is never given to a producer
 		t.producer.Epoch++
 	}
 	t.decide(m, now, prepared(r.Commit), true)
@@ -137,7 +138,8 @@ func (t *transaction) complete() {
 	} else {
 		t.state = CompleteAbort
 	}
-	if t.previous = t.producer.ID; t.next >= 0 {
+	t.previous = t.producer.ID
+	if t.next >= 0 {
 		t.producer, t.next = Producer{t.next, 0}, -1
 	}
 	t.members = nil

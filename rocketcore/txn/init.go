@@ -64,7 +64,8 @@ func (t *transaction) init(m *Machine, now time.Time, r *Init) error {
 		if r.Fresh < 0 {
 			return errNeedsProducerID
 		}
-		if t.last = -1; !begins {
+		t.last = -1
+		if !begins {
 			t.last = t.producer.Epoch
 		}
 		t.previous, t.producer = t.producer.ID, Producer{r.Fresh, 0}
@@ -81,7 +82,8 @@ func (t *transaction) init(m *Machine, now time.Time, r *Init) error {
 // fence aborts a transaction and bumps the epoch. The same producer may still claim the new epoch, unless another
 // producer initializes first.
 func (t *transaction) fence(m *Machine, now time.Time) {
-	if t.last = t.producer.Epoch; exhausted(t.last) {
+	t.last = t.producer.Epoch
+	if exhausted(t.last) {
 		t.last = -1 // the next epoch is reserved for fencing
 	}
 	if t.producer.Epoch < math.MaxInt16 {

@@ -208,7 +208,8 @@ func (w *world) deliver(i int, q int32) {
 	default:
 		e.late = append(e.late, q)
 	}
-	if delete(e.left, q); e.term == w.term && len(e.left) == 0 {
+	delete(e.left, q)
+	if e.term == w.term && len(e.left) == 0 {
 		w.follow(w.m.Ended(w.now, &e.End))
 	}
 }
@@ -308,7 +309,8 @@ func (w *world) append(c *client) {
 	q.epoch[c.producer.ID] = c.producer.Epoch
 	q.open[c.producer.ID] = append(q.open[c.producer.ID], c.tag)
 	c.wrote = append(c.wrote, c.queue)
-	if c.step = 2; w.r.IntN(2) == 0 {
+	c.step = 2
+	if w.r.IntN(2) == 0 {
 		c.step, c.commit = 4, w.r.IntN(3) > 0
 	}
 }

@@ -50,7 +50,8 @@ func (c *Copies) allowsTracedTopic(name string) bool {
 	suffix, namespaced := "%"+name, false
 	for t := range c.img.Topics() {
 		if !t.Internal && strings.HasSuffix(t.Name, suffix) {
-			if namespaced = true; !c.allows(subject{sourceTopic, t.Name}) {
+			namespaced = true
+			if !c.allows(subject{sourceTopic, t.Name}) {
 				return false
 			}
 		}

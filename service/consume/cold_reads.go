@@ -48,7 +48,8 @@ func (c *coldReads) advance(now time.Time, hot func() message.Position) {
 	}
 	kept := map[string]ColdRead{}
 	for name, g := range c.groups {
-		if g.Bytes = 0; now.Sub(time.UnixMilli(g.Last)) < coldMemory {
+		g.Bytes = 0
+		if now.Sub(time.UnixMilli(g.Last)) < coldMemory {
 			kept[name] = g
 		}
 	}
@@ -116,7 +117,8 @@ func (p *puller) readLimited(ctx context.Context) (Pulled, error) {
 		return true
 	}
 	pulled, err := p.read(ctx, p.Offset)
-	if p.Take = take; err != nil || cold == 0 {
+	p.Take = take
+	if err != nil || cold == 0 {
 		return pulled, err
 	}
 	c.add(s.Now(), p.Group, cold)

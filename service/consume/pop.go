@@ -72,14 +72,16 @@ func (s *Service) Pop(ctx context.Context, r *Pop) (Popped, error) {
 	// Leases run from the acquisition, so a consumer in debt waits before it.
 	began, deadline := time.Now(), s.quotaDeadline(&r.Read)
 	allowed := p.budget.Await(ctx, deadline, r.Draining)
-	if p.Waited = time.Since(began); !allowed {
+	p.Waited = time.Since(began)
+	if !allowed {
 		return p.Popped, nil
 	}
 	fetch := &lease.Fetch{Consumer: p, Budget: p.budget}
 	done, err := s.leases.Try(ctx, fetch)
 	if err == nil && !done && (r.Suspend > 0 || fetch.Loading()) {
 		k := pollKey{r.Group, r.Topic.Name, max(r.QueueID, -1)}
-		if p.Full = !s.pops.enter(k); !p.Full {
+		p.Full = !s.pops.enter(k)
+		if !p.Full {
 			defer s.pops.leave(k)
 			err = s.leases.Wait(ctx, fetch, route.Poll{Suspend: time.Until(deadline), Draining: r.Draining})
 		}
@@ -252,7 +254,8 @@ func (p *popper) Acquisition(i int) (rocketcore.Acquisition, bool) {
 		if q.retry.Topic != nil {
 			p.markRetry(q, m)
 		}
-		if m.ReconsumeTimes += int32(deliveries); !q.Matches(m) || q.isOversized(m) {
+		m.ReconsumeTimes += int32(deliveries)
+		if !q.Matches(m) || q.isOversized(m) {
 			return rocketcore.Skip
 		}
 		if len(p.Candidates) > p.tried && p.bytes+len(r.Value) > q.bytes || !p.Take(m) {

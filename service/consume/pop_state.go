@@ -38,7 +38,8 @@ func (p *pops) enter(k pollKey) bool {
 func (p *pops) leave(k pollKey) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.polling[k]--; p.polling[k] == 0 {
+	p.polling[k]--
+	if p.polling[k] == 0 {
 		delete(p.polling, k)
 	}
 }

@@ -235,7 +235,8 @@ func (s *Service) Pull(ctx context.Context, r *Pull) (pulled Pulled, err error) 
 		pulled, err = p.wait(ctx, pulled, deadline)
 		pulled.Waited = time.Since(began)
 	}
-	if pulled.Copies = p.copies; err == nil && pulled.Messages > 0 {
+	pulled.Copies = p.copies
+	if err == nil && pulled.Messages > 0 {
 		s.meter.CountDelivered(&p.at, r.Group, pulled.Messages, pulled.Bytes)
 	}
 	return pulled, err

@@ -31,10 +31,12 @@ type readQuota struct {
 // charge makes a read charge each message to its caller's quota, and end when the caller is in debt.
 func (q *readQuota) charge(guard *access.Guard, r *Read) (restore func()) {
 	take := r.Take
-	if q.budget = guard.Budget(&r.Caller); q.budget != nil {
+	q.budget = guard.Budget(&r.Caller)
+	if q.budget != nil {
 		r.Take = func(m *delivery.Message) bool {
 			size := sizeOf(m)
-			if q.refused = !q.budget.Take(size); q.refused {
+			q.refused = !q.budget.Take(size)
+			if q.refused {
 				return false
 			}
 			fits := take(m)

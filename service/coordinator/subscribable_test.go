@@ -69,13 +69,15 @@ func TestRegexCacheReleasesOldImages(t *testing.T) {
 	for i := range keptImages + 1 {
 		img, err = img.Apply(&image.Topic{ID: image.UUID{byte(i + 1)}, Name: fmt.Sprint("t", i)})
 		must.OK(t, err)
-		if img = img.At(uint64(i + 1)); i == 0 {
+		img = img.At(uint64(i + 1))
+		if i == 0 {
 			first = weak.Make(img)
 		}
 		_, err = s.at(img).Matching(fmt.Sprint("t.*|", i))
 		must.OK(t, err)
 	}
-	if runtime.GC(); first.Value() != nil {
+	runtime.GC()
+	if first.Value() != nil {
 		t.Error("the first image is still reachable")
 	}
 	if topics, err := s.at(img).Matching("t.*|0"); err != nil || len(topics) != keptImages+1 {

@@ -130,7 +130,8 @@ func (d *Service) forgetFailuresOf(ctx context.Context, store *rocketcore.Store)
 			return nil
 		}
 		change.Delete(key)
-		if n++; n < forgetCommand {
+		n++
+		if n < forgetCommand {
 			return nil
 		}
 		return flush()

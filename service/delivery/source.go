@@ -60,7 +60,8 @@ func NamedSources(img *image.Image, topic string, r *message.Record) (names [len
 			if h.Key != header {
 				continue
 			}
-			if names[i] = string(h.Value); header == RetryTopic || header == DeadTopic {
+			names[i] = string(h.Value)
+			if header == RetryTopic || header == DeadTopic {
 				names[i] = inNamespace(img, topic, names[i])
 			}
 		}

@@ -91,7 +91,8 @@ func (e *Env) Configure(o Options) error {
 func (e *Env) install(o *Options) {
 	traces := rocketfmt.AppendProperty(nil, "TRACE_ON", strconv.FormatBool(o.TraceOn))
 	all := rocketfmt.AppendProperty(rocketfmt.AppendProperty(nil, "CLUSTER", o.ClusterName), "MSG_REGION", o.Region)
-	if o.single, o.batched = string(append(all, traces...)), ""; !o.TraceOn {
+	o.single, o.batched = string(append(all, traces...)), ""
+	if !o.TraceOn {
 		o.batched = string(traces)
 	}
 	o.Groups, o.KafkaTransactions = o.Groups.WithDefaults(), o.KafkaTransactions.WithDefaults()
@@ -125,7 +126,8 @@ func (e *Env) OnSlotMoves(f func(ctx context.Context)) {
 				return
 			case <-e.Changed(img.Version()):
 			}
-			if img = e.Image(); img.SlotEpochs() != seen {
+			img = e.Image()
+			if img.SlotEpochs() != seen {
 				f(ctx)
 			}
 		}

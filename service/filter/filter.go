@@ -64,7 +64,8 @@ func parseTags(expression string) (*Filter, error) {
 	}
 	f.tags, f.hashes = map[string]struct{}{}, map[int64]struct{}{}
 	for tag := range strings.SplitSeq(expression, "||") {
-		if tag = strings.TrimSpace(tag); tag == "" {
+		tag = strings.TrimSpace(tag)
+		if tag == "" {
 			continue
 		}
 		if len(f.tags) == maxTags {

@@ -55,7 +55,8 @@ func (m *Manager) LeasedEnd(
 		last.checked = now
 	}
 	last.offset = offset
-	if g.pulled[at.Queue] = last; leases.InFlight > 0 && !last.again {
+	g.pulled[at.Queue] = last
+	if leases.InFlight > 0 && !last.again {
 		return leases.Next, nil
 	}
 	return 0, nil

@@ -125,14 +125,16 @@ func (c *copier) resume(ctx context.Context) (err error) {
 			return err
 		}
 		c.after(stepCopied)
-		if rounds++; time.Since(began) > shortRound && rounds < maxRounds {
+		rounds++
+		if time.Since(began) > shortRound && rounds < maxRounds {
 			continue
 		}
 		waiting, err := c.handOver(ctx)
 		if err != nil || waiting == "" {
 			return err
 		}
-		if c.report(placement.Waiting, waiting); !sleep(ctx, waitInterval) {
+		c.report(placement.Waiting, waiting)
+		if !sleep(ctx, waitInterval) {
 			return ctx.Err()
 		}
 	}
@@ -255,7 +257,8 @@ func (c *copier) copyRecords(ctx context.Context) (*records, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.progress.Bytes, c.progress.Lag = got.Bytes, int64(max(got.End-got.Next, 0))
-	if c.progress.Copied = min(own.Bytes+int64(got.bytes()), got.Bytes); c.progress.Lag == 0 {
+	c.progress.Copied = min(own.Bytes+int64(got.bytes()), got.Bytes)
+	if c.progress.Lag == 0 {
 		c.progress.Copied = got.Bytes
 	}
 	if c.progress.State == placement.Copying {

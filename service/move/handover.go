@@ -79,7 +79,8 @@ func (c *copier) install(ctx context.Context) (term int64, err error) {
 		if err == nil && len(state.Part) > 0 {
 			err = c.store.InstallState(ctx, state.Part)
 		}
-		if more = state.More; err != nil {
+		more = state.More
+		if err != nil {
 			return 0, err
 		}
 	}

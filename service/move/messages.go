@@ -99,7 +99,8 @@ func (p *hiddenPage) UnmarshalBinary(b []byte) error { return unmarshal(b, &p.pa
 // batchFields verifies a decoded batch, because the log relies on its checksum.
 func batchFields(f *fields.Codec, batch *message.Batch, attributes *[]byte) {
 	f.Bytes((*[]byte)(batch))
-	if f.Bytes(attributes); f.Decoding() {
+	f.Bytes(attributes)
+	if f.Decoding() {
 		_, err := message.CheckFetched(*batch, message.Limits{MaxBatchBytes: math.MaxInt32})
 		f.Require(err == nil)
 	}

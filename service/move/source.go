@@ -128,11 +128,13 @@ func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, r *recordsR
 	if r.Recalls != 0 {
 		out.Recalled, out.RecallsKnown = src.store.RecalledSince(r.Queue, r.Recalls)
 	}
-	if out.Next = max(r.From, out.Start); out.Next >= out.End {
+	out.Next = max(r.From, out.Start)
+	if out.Next >= out.End {
 		return out, nil
 	}
 	if r.Adopt {
-		if out.Ranges, out.Epochs = src.tiered(ctx, r.Queue, r.From); len(out.Ranges) > 0 {
+		out.Ranges, out.Epochs = src.tiered(ctx, r.Queue, r.From)
+		if len(out.Ranges) > 0 {
 			out.Next = out.Ranges[len(out.Ranges)-1].To
 			return out, nil
 		}
@@ -217,7 +219,8 @@ func preparedPage(ctx context.Context, store *rocketcore.Store, r *hiddenRequest
 		if h.Position <= r.After.Position {
 			continue
 		}
-		if out.More = out.bytes() >= pageBytes; out.More {
+		out.More = out.bytes() >= pageBytes
+		if out.More {
 			break
 		}
 		f, err := store.ReadPrepared(ctx, h)

@@ -19,12 +19,14 @@ func (src *source) tiered(
 ) ([]rocketcore.TieredRange, []rocketcore.EpochStart) {
 	ranges, _ := src.store.TieredRanges(q) // without them, the records are copied
 	ranges = slices.DeleteFunc(ranges, func(r rocketcore.TieredRange) bool { return r.To <= from })
-	if ranges = ranges[:min(len(ranges), maxRanges)]; len(ranges) == 0 || ranges[0].From < from {
+	ranges = ranges[:min(len(ranges), maxRanges)]
+	if len(ranges) == 0 || ranges[0].From < from {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
 	defer cancel()
-	if ranges = src.store.VerifiedRanges(ctx, q, ranges); len(ranges) == 0 {
+	ranges = src.store.VerifiedRanges(ctx, q, ranges)
+	if len(ranges) == 0 {
 		return nil, nil
 	}
 	epochs, mirrored := src.store.MirroredEpochs(q)

@@ -63,7 +63,8 @@ func (c *copier) copyTimers(ctx context.Context, got *records) error {
 			return err
 		}
 	}
-	if later.StoredAfter = before.applied; !next.fromScratch && got.Applied > before.applied {
+	later.StoredAfter = before.applied
+	if !next.fromScratch && got.Applied > before.applied {
 		stale = append(stale, later)
 	}
 	for _, r := range stale {
@@ -103,7 +104,8 @@ func (c *copier) copyHidden(ctx context.Context, r hiddenRequest) error {
 		if err == nil {
 			err = c.store.CopyHidden(ctx, c.queue, page.batches)
 		}
-		if c.account(page.bytes()); err != nil || !page.More {
+		c.account(page.bytes())
+		if err != nil || !page.More {
 			return err
 		}
 		r.After = page.Last

@@ -227,7 +227,8 @@ func (o Store) flush(ctx context.Context) error {
 
 // flushReplica flushes the buffer of a local replica, if there is one.
 func (o Store) flushReplica(ctx context.Context, replica *rocketcore.Store) error {
-	if o.local = replica; replica == nil {
+	o.local = replica
+	if replica == nil {
 		return nil
 	}
 	return o.whileHeld(func() error { return replica.FlushOffsets(ctx) })

@@ -33,7 +33,8 @@ func (p *Service) RelayOfSend(s *Send) *route.Relay {
 	if probe.takePriority() != nil {
 		return nil
 	}
-	if s.QueueID = probe.chooseQueue(t, home); s.QueueID < 0 {
+	s.QueueID = probe.chooseQueue(t, home)
+	if s.QueueID < 0 {
 		return nil
 	}
 	return p.RelayOf(&s.QueueRef)

@@ -75,7 +75,8 @@ func (r *Router) serveRouteConfig(_ context.Context, from rpc.Origin, _ *noReque
 	notes, size, slots := map[string][]byte{}, 0, store.Slots()
 	for _, prefix := range []string{ClosedRecords, orderRecords} {
 		if err := store.States(prefix, func(record string, value []byte) error {
-			if size += len(record) + len(value); size <= maxRouteConfigBytes {
+			size += len(record) + len(value)
+			if size <= maxRouteConfigBytes {
 				notes[record] = value
 			}
 			return nil

@@ -218,7 +218,8 @@ func (t *Meter) Totals(s image.ShardID) (now, today, yesterday [2]int64) {
 	defer t.mu.Unlock()
 	now = [2]int64{t.rates.last[Flow{Shard: s}].Messages, t.rates.last[Flow{Shard: s, Group: EveryGroup}].Messages}
 	today = t.today[s]
-	if yesterday = t.yesterday[s]; yesterday == [2]int64{} {
+	yesterday = t.yesterday[s]
+	if yesterday == [2]int64{} {
 		yesterday = today
 	}
 	return now, today, yesterday

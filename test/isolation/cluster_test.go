@@ -71,10 +71,11 @@ func startCluster(t *testing.T) *cluster {
 		o := nodeOptions(t, i, peers, key)
 		opening.Go(func() {
 			var b *broker.Broker
-			if b, errs[i] = broker.Open(t.Context(), o, func(a *broker.API) http.Handler {
+			b, errs[i] = broker.Open(t.Context(), o, func(a *broker.API) http.Handler {
 				c.nodes[i] = a
 				return httpapi.New(a)
-			}); errs[i] == nil {
+			})
+			if errs[i] == nil {
 				t.Cleanup(func() { must.OK(t, b.Close()) })
 			}
 		})

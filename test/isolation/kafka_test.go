@@ -318,7 +318,8 @@ func (c *cluster) requireKafka(r kmsg.Request, version int16) (response kmsg.Res
 	bubble.Eventually(c.t, func() bool {
 		var got reply
 		node++
-		if got, response = c.kafkaConn(owner, node%len(c.nodes)).request(r); !got.ok &&
+		got, response = c.kafkaConn(owner, node%len(c.nodes)).request(r)
+		if !got.ok &&
 			!slices.ContainsFunc(errorCodes(reflect.ValueOf(response)), func(code int16) bool {
 				return kerr.IsRetriable(kerr.ErrorForCode(code))
 			}) {
@@ -400,7 +401,8 @@ func (k *kafkaConn) request(r kmsg.Request) (reply, kmsg.Response) {
 		}
 		err = response.ReadFrom(frame[header:])
 	}
-	if got.status = fmt.Sprint("v", r.GetVersion()); err != nil {
+	got.status = fmt.Sprint("v", r.GetVersion())
+	if err != nil {
 		got.status += " " + err.Error()
 		return got, nil
 	}
@@ -420,7 +422,8 @@ func (k *kafkaConn) request(r kmsg.Request) (reply, kmsg.Response) {
 
 // errorCodes returns the nonzero error codes anywhere in a response.
 func errorCodes(v reflect.Value) (codes []int16) {
-	switch v = reflect.Indirect(v); v.Kind() {
+	v = reflect.Indirect(v)
+	switch v.Kind() {
 	case reflect.Struct:
 		if code := v.FieldByName("ErrorCode"); code.IsValid() && code.Int() != 0 {
 			codes = append(codes, int16(code.Int()))

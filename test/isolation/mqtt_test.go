@@ -65,7 +65,8 @@ func mqttEntries() []entry {
 		publish(1, false), publish(2, true),
 		packet(mqtt.TypeSubscribe, deniedRead, topic, func(t *target, c *mqttConn) {
 			c.connect(nil)
-			if c.subscribe(t.mqttPrefix() + "retained"); c.reply.ok {
+			c.subscribe(t.mqttPrefix() + "retained")
+			if c.reply.ok {
 				c.exchange(nil)
 			}
 		}),
@@ -136,7 +137,8 @@ func (c *mqttConn) exchange(packets ...mqtt.Packet) {
 	_, _ = c.conn.Write(b) // the read reports the error
 	p, err := mqtt.Read(c.in, mqtt.V5, 1<<20)
 	r := &c.reply
-	if r.sent += string(b); err != nil {
+	r.sent += string(b)
+	if err != nil {
 		r.ok, r.status = false, err.Error()
 		return
 	}

@@ -64,7 +64,8 @@ func (c *cluster) target(hide scope, own bool) *target {
 	}
 	t.client = fmt.Sprint("client-", hide&group, suffix)
 	var exists bool
-	if t.stored, exists = c.nodes[0].Image().Topic(t.topic); !exists {
+	t.stored, exists = c.nodes[0].Image().Topic(t.topic)
+	if !exists {
 		var err error
 		t.stored, err = controller.EnsureTopic(c.t.Context(), c.nodes[0].Service(),
 			controller.NewTopic{Name: t.topic, Queues: 1, Replicas: -1, Broker: firstBroker}, image.ByKafka)

@@ -97,7 +97,8 @@ func TestOldSarama(t *testing.T) {
 				}
 				want = append(want, "value new")
 				got := readSarama(t, client, topic, len(want))
-				if sort.Strings(got); fmt.Sprint(got) != fmt.Sprint(want) {
+				sort.Strings(got)
+				if fmt.Sprint(got) != fmt.Sprint(want) {
 					t.Errorf("sarama read %v", got)
 				}
 				if got := consume(t, n, topic, len(want)); fmt.Sprint(got) != fmt.Sprint(want) {

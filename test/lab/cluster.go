@@ -67,7 +67,8 @@ func serveCluster(ctx context.Context, members []node.Options, more node.Options
 			return err
 		}
 		defer func() { _ = log.Close() }() // the log is only informational
-		if members[i].Log = log; verbose {
+		members[i].Log = log
+		if verbose {
 			members[i].Log = io.MultiWriter(log, os.Stderr)
 		}
 	}

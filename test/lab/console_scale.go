@@ -176,8 +176,9 @@ func (s *scale) timePages(ctx context.Context) (slow error) {
 		}
 		took := time.Since(began)
 		after, _ := s.node.CPU()
-		if fmt.Printf("%6d ms %5d ms of the node's CPU  %s\n", took.Milliseconds(), (after - before).Milliseconds(),
-			page); took > pageLimit {
+		fmt.Printf("%6d ms %5d ms of the node's CPU  %s\n", took.Milliseconds(), (after - before).Milliseconds(),
+			page)
+		if took > pageLimit {
 			slow = errors.Join(slow, fmt.Errorf("%s took more than %v", page, pageLimit))
 		}
 	}

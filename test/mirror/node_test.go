@@ -50,7 +50,8 @@ func pair(t *testing.T, test func(t *testing.T, source, target *node)) {
 			n.outgoing = &faultyNetwork{Network: network}
 			nodes[i] = n
 			t.Cleanup(func() {
-				if n.stop(); t.Failed() {
+				n.stop()
+				if t.Failed() {
 					t.Log(n.log.String())
 				}
 			})

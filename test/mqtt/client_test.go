@@ -209,7 +209,8 @@ func (k *client) message(text string, qos byte) *mqtt.Publish {
 // complete sends a PUBLISH and finishes its exchange.
 func (k *client) complete(p *mqtt.Publish) *client {
 	k.t.Helper()
-	switch k.send(p); p.QoS {
+	k.send(p)
+	switch p.QoS {
 	case 1:
 		k.expect("PUBACK")
 	case 2:
@@ -242,7 +243,8 @@ func (k *client) collect(count int) (got []string) {
 	for open := 0; len(got) < count || open > 0; {
 		switch p := k.next().(type) {
 		case *mqtt.Publish:
-			if got = append(got, describe(p)); p.QoS == 1 {
+			got = append(got, describe(p))
+			if p.QoS == 1 {
 				k.ack(mqtt.TypePubAck, p.ID)
 			} else if p.QoS == 2 {
 				k.ack(mqtt.TypePubRec, p.ID)

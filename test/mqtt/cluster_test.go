@@ -75,7 +75,8 @@ func newCluster(t *testing.T, nodes int, settings []string) *cluster {
 		for i := range c.nodes {
 			stopping.Go(func() { c.stop(i) })
 		}
-		if stopping.Wait(); t.Failed() {
+		stopping.Wait()
+		if t.Failed() {
 			t.Log(c.log.String())
 		}
 		bubble.Sleep(time.Minute) // closed connections linger
@@ -226,7 +227,8 @@ func (c *cluster) records(topic string, count int) (all []string) {
 		}
 		cancel()
 	}
-	if k.Close(); len(all) != count {
+	k.Close()
+	if len(all) != count {
 		c.t.Fatalf("topic %s has %d records, want %d: %.1000q", topic, len(all), count, all)
 	}
 	return all

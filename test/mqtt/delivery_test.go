@@ -78,7 +78,8 @@ func TestSubscriptionOptions(t *testing.T) {
 		subscribe(mqtt.Subscription{Filter: "+", QoS: 1}, 8).idle()
 		other.publish(1, "a=both")
 		ids := take[*mqtt.Publish](k, "a=both q1").Properties.SubscriptionIDs
-		if slices.Sort(ids); !slices.Equal(ids, []uint32{7, 8}) {
+		slices.Sort(ids)
+		if !slices.Equal(ids, []uint32{7, 8}) {
 			c.t.Errorf("overlapping subscriptions have the identifiers %v", ids)
 		}
 		k.idle().send(&mqtt.Unsubscribe{ID: 2, Filters: []string{"a", "b", "+"}}).expect("UNSUBACK 0 17 0")

@@ -106,7 +106,8 @@ func TestWrongListenerIsLogged(t *testing.T) {
 	} {
 		run(t, 1, nil, func(c *cluster) {
 			c.open(c.dial(listener, 0), "k")
-			if bubble.Sleep(time.Minute); !strings.Contains(c.log.String(), want) {
+			bubble.Sleep(time.Minute)
+			if !strings.Contains(c.log.String(), want) {
 				c.t.Errorf("the log of listener %s lacks %q", listener, want)
 			}
 		})

@@ -86,7 +86,8 @@ func TestWills(t *testing.T) {
 		} {
 			k := c.connect(i%3, test.name, test.options...)
 			began := time.Now()
-			if test.end(c, k); test.after == never {
+			test.end(c, k)
+			if test.after == never {
 				watcher.expectNothing(2 * time.Minute)
 				continue
 			}

@@ -34,7 +34,8 @@ func (s *scenario) as(clientID string) context.Context {
 
 func (s *scenario) succeeded(response interface{ GetStatus() *v2.Status }, err error) {
 	s.t.Helper()
-	if s.ok(err); response.GetStatus().GetCode() != v2.Code_OK {
+	s.ok(err)
+	if response.GetStatus().GetCode() != v2.Code_OK {
 		s.t.Fatal(response.GetStatus())
 	}
 }
@@ -74,7 +75,8 @@ func (w grpcWriter) write(records []*record, transactional bool) func(bool) {
 			return
 		}
 		for _, r := range ends {
-			if r.Resolution = v2.TransactionResolution_ROLLBACK; commit {
+			r.Resolution = v2.TransactionResolution_ROLLBACK
+			if commit {
 				r.Resolution = v2.TransactionResolution_COMMIT
 			}
 			if response, err := w.grpc.EndTransaction(w.as("producer"), r); !records[0].deleted {

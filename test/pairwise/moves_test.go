@@ -198,7 +198,8 @@ func TestReassignmentMovesSinglePartitions(t *testing.T) {
 			s.t.Fatalf("%d records in shards %+v", len(all), s.placement().Shards)
 		}
 		results, err = s.admin.AlterPartitionAssignments(s.ctx, kadm.AlterPartitionAssignmentsReq{wideTopic: {0: nil}})
-		if s.ok(err); !errors.Is(results.Error(), kerr.NoReassignmentInProgress) {
+		s.ok(err)
+		if !errors.Is(results.Error(), kerr.NoReassignmentInProgress) {
 			s.t.Errorf("cancelling a completed move returned %v", results.Error())
 		}
 
@@ -208,7 +209,8 @@ func TestReassignmentMovesSinglePartitions(t *testing.T) {
 			_, err := s.admin.ListGroups(s.ctx)
 			s.ok(err)
 			report, err := s.cluster().ChangePlacement(s.ctx, placement.Request{Operation: placement.Rebalance})
-			if s.ok(err); time.Since(began) > 4*time.Minute {
+			s.ok(err)
+			if time.Since(began) > 4*time.Minute {
 				s.t.Fatalf("the empty shard is not retired: %+v", report.Shards)
 			}
 		}

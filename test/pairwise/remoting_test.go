@@ -188,7 +188,8 @@ func (s *scenario) deadLettersOf(group string) (fetched []*kgo.Record, pulled []
 		for from := int64(0); ; {
 			page, err := s.remoting.Pull(s.ctx, q, client.PullOptions{Offset: from, Max: 32})
 			s.ok(err)
-			if from = page.Next; len(page.Messages) == 0 {
+			from = page.Next
+			if len(page.Messages) == 0 {
 				break
 			}
 			for _, m := range page.Messages {

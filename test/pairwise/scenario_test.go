@@ -105,7 +105,8 @@ func newScenario(t *testing.T, random *rand.Rand, with ...feature) *scenario {
 	if s.has(aliases) && !s.has(namespaces) { // Kafka's name for a topic in a namespace is already an alias
 		s.kafkaName = "events.v1"
 	}
-	if s.grpcName = s.rocketName; s.has(aliases) { // RocketMQ clients can use both names
+	s.grpcName = s.rocketName
+	if s.has(aliases) { // RocketMQ clients can use both names
 		s.grpcName = s.kafkaName
 	}
 	s.bucketDoes(objectstore.Behavior{Delay: bucketLatency})

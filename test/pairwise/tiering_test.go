@@ -97,7 +97,8 @@ func TestRemotePartitionsAreReadInParallel(t *testing.T) {
 		began, offsets := time.Now(), make([]int64, 20)
 		for slices.Contains(offsets, 0) {
 			with, err := s.fetchWide(0, offsets...)
-			if s.ok(err); len(with) == 0 {
+			s.ok(err)
+			if len(with) == 0 {
 				s.t.Fatal("a fetch of remote records returned nothing")
 			}
 			for _, p := range with {
@@ -177,7 +178,8 @@ func TestTierConfigsAndOffsets(t *testing.T) {
 				changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
 			}
 			got, err := s.admin.AlterTopicConfigs(s.ctx, changes, wideTopic)
-			if s.ok(err); (got[0].Err == nil) != (rejection == "") || !strings.Contains(got[0].ErrMessage, rejection) {
+			s.ok(err)
+			if (got[0].Err == nil) != (rejection == "") || !strings.Contains(got[0].ErrMessage, rejection) {
 				s.t.Errorf("%s: %v %s, want %q", configs, got[0].Err, got[0].ErrMessage, rejection)
 			}
 			bubble.Sleep(3 * time.Second)
@@ -194,7 +196,8 @@ func TestTierConfigsAndOffsets(t *testing.T) {
 		s.produceTo(0)
 		bubble.Sleep(15 * time.Minute)
 		s.dialRemoting() // the idle connection was closed
-		if want(wideTopic, 0, 1, 0, 1); len(s.pullAt(s.queuesOf(wideTopic)[0], 0)) != 1 {
+		want(wideTopic, 0, 1, 0, 1)
+		if len(s.pullAt(s.queuesOf(wideTopic)[0], 0)) != 1 {
 			s.t.Error("remote data is unreadable while copying is disabled")
 		}
 		alter("remote.storage.enable=false remote.log.delete.on.disable=true", "")

@@ -134,7 +134,8 @@ func TestGRPCSimpleConsumer(t *testing.T) {
 				m.GetProperties(), m.GetDeliveryAttempt())
 		}
 	}
-	if slices.Sort(seen); fmt.Sprint(seen) != "[message 1 message 3 message 5 message 7 message 9]" {
+	slices.Sort(seen)
+	if fmt.Sprint(seen) != "[message 1 message 3 message 5 message 7 message 9]" {
 		t.Errorf("%v came", seen)
 	}
 	for _, m := range got[1:] {
@@ -195,7 +196,8 @@ func TestGRPCPushConsumer(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			body := string(m.GetBody())
-			if times[body]++; body == "bad" && times[body] == 1 {
+			times[body]++
+			if body == "bad" && times[body] == 1 {
 				return rmq.FAILURE
 			}
 			done <- body
@@ -212,7 +214,8 @@ func TestGRPCPushConsumer(t *testing.T) {
 	got := []string{<-done, <-done}
 	mu.Lock()
 	defer mu.Unlock()
-	if slices.Sort(got); fmt.Sprint(got, times) != "[bad good] map[bad:2 good:1]" {
+	slices.Sort(got)
+	if fmt.Sprint(got, times) != "[bad good] map[bad:2 good:1]" {
 		t.Errorf("%v came, so often: %v", got, times)
 	}
 }
@@ -246,7 +249,8 @@ func TestGRPCTransactions(t *testing.T) {
 		seen = append(seen, string(m.GetBody()))
 		must.OK(t, c.Ack(t.Context(), m))
 	}
-	if slices.Sort(seen); fmt.Sprint(seen) != "[asked committed]" {
+	slices.Sort(seen)
+	if fmt.Sprint(seen) != "[asked committed]" {
 		t.Errorf("%v came", seen)
 	}
 }

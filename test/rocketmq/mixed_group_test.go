@@ -59,7 +59,8 @@ func (c *virtualCluster) startConsumer(
 func (m *groupMember) report(ctx context.Context, err error, bodies ...string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.received = append(m.received, bodies...); ctx.Err() == nil && m.err == nil {
+	m.received = append(m.received, bodies...)
+	if ctx.Err() == nil && m.err == nil {
 		m.err = err
 	}
 	return err == nil && ctx.Err() == nil
@@ -340,7 +341,8 @@ func TestFiltersFollowMembership(t *testing.T) {
 		all := c.write("orders", "refunds")
 		bubble.Sleep(10 * time.Second)
 		for i, m := range members {
-			if m.stop(); tests[i].filtered {
+			m.stop()
+			if tests[i].filtered {
 				m.want("0", "2", "4")
 			} else {
 				m.want(all...)
@@ -380,7 +382,8 @@ func TestToolsReachRunningConsumers(t *testing.T) {
 		for stacks, want := range map[bool]string{false: `"topic":"orders"`, true: "did not send stack traces"} {
 			info, err := c.remoting(ctx, 0).Call(ctx, remoting.NewRequest(remoting.GetConsumerRunningInfo).
 				Field("consumerGroup", "audit").Field("clientId", "b").BoolField("jstackEnable", stacks))
-			if must.OK(t, err); !strings.Contains(string(info.Body), want) {
+			must.OK(t, err)
+			if !strings.Contains(string(info.Body), want) {
 				t.Errorf("status with stacks=%v: %s, want %s", stacks, info.Body, want)
 			}
 		}

@@ -150,7 +150,8 @@ func pulling(wait time.Duration) quotaClient {
 		r, next := c.remoting(ctx, node), int64(0)
 		return func() (int, error) {
 			page, err := r.Pull(ctx, q, client.PullOptions{Offset: next, Max: 32, Wait: wait})
-			if next = page.Next; err == nil && wait == 0 && len(page.Messages) == 0 {
+			next = page.Next
+			if err == nil && wait == 0 && len(page.Messages) == 0 {
 				err = errors.New("a throttled pull looks like the end of the queue")
 			}
 			return len(page.Messages), err
@@ -222,7 +223,8 @@ func paging(ctx context.Context, c *virtualCluster, node int, q client.Queue) fu
 		}
 		status, err := c.get(ctx, node, fmt.Sprintf("/topics/backlog/messages?partition=%d&after=%s&maxBodyBytes=1",
 			q.Partition, cursor), &page)
-		if cursor = page.Next; err == nil && (status != http.StatusOK || !page.More) {
+		cursor = page.Next
+		if err == nil && (status != http.StatusOK || !page.More) {
 			err = fmt.Errorf("status %d, more: %v", status, page.More)
 		}
 		return len(page.Messages), err
@@ -278,7 +280,8 @@ func TestByteRatesMatchQuotas(t *testing.T) {
 				w.run(ctx, c, queues, &records)
 				cancel()
 				rate := float64(records.Load()) * quotaRecord / quotaPeriod.Seconds()
-				if t.Logf("%s: %.0f bytes/s", w.name, rate); math.Abs(rate/quotaRate-1) > 0.2 {
+				t.Logf("%s: %.0f bytes/s", w.name, rate)
+				if math.Abs(rate/quotaRate-1) > 0.2 {
 					t.Errorf("%s on %d nodes: %.0f bytes/s with a quota of %d", w.name, test.nodes, rate, quotaRate)
 				}
 			}
@@ -345,7 +348,8 @@ func TestOnlyMutationsAreCharged(t *testing.T) {
 			k := c.kafka(kgo.RequestRetries(0))
 			step.do(kadm.NewClient(k))
 			_, err := kadm.NewClient(k).CreateTopic(ctx, 1, -1, nil, fmt.Sprint("probe-", i))
-			if k.Close(); errors.Is(err, kerr.ThrottlingQuotaExceeded) != step.charged || !step.charged && err != nil {
+			k.Close()
+			if errors.Is(err, kerr.ThrottlingQuotaExceeded) != step.charged || !step.charged && err != nil {
 				t.Errorf("after %s: %v, want throttled: %v", step.name, err, step.charged)
 			}
 		}
@@ -377,7 +381,8 @@ func TestConsumersSharingQuotaSkipNoRecords(t *testing.T) {
 				}
 			})
 		}
-		if consumers.Wait(); records.Load() < 200 {
+		consumers.Wait()
+		if records.Load() < 200 {
 			t.Errorf("the consumers received only %d records", records.Load())
 		}
 	})

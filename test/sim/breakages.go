@@ -46,7 +46,8 @@ func copyTree(to, from vfs.FS, dir string) error {
 		return err
 	}
 	for _, name := range names {
-		if name = path.Join(dir, name); copyFile(to, from, name) != nil { // then it is a directory
+		name = path.Join(dir, name)
+		if copyFile(to, from, name) != nil { // then it is a directory
 			if err := copyTree(to, from, name); err != nil {
 				return err
 			}

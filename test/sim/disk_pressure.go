@@ -86,8 +86,11 @@ func (w *World) pressDisks(*rand.Rand) {
 			key := fmt.Sprint("early-", b.sent%bulkHotKeys)
 			if _, err := b.kafka.produce(0, b.batch(key)); err == nil {
 				b.newest[key] = b.sent
-			} else if b.repeated[b.sent] = true; !w.sleep(100 * time.Millisecond) {
-				break
+			} else {
+				b.repeated[b.sent] = true
+				if !w.sleep(100 * time.Millisecond) {
+					break
+				}
 			}
 		}
 		for _, n := range nodes {

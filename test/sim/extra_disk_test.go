@@ -14,7 +14,8 @@ import (
 func TestSimDiskLoss(t *testing.T) {
 	for seed := *first; seed < *first+uint64(max(*seeds*3/4, 1)); seed++ {
 		p := NewProfile(seed)
-		if p.only("lose disk", "kill", "power", "armed", "stop"); *seeds > defaultSeeds {
+		p.only("lose disk", "kill", "power", "armed", "stop")
+		if *seeds > defaultSeeds {
 			p.only("lose disk", "kill", "power", "power all", "armed", "stop", "isolate", "slow", "join", "reassign")
 		} else {
 			p.idle()
@@ -53,7 +54,8 @@ func TestDiskLossCostsOnlyItsReplicas(t *testing.T) {
 				if c := newClients(w); c.prepare() && w.converges() {
 					checkDiskLoss(w, w.nodes()[1], loss)
 				}
-				if w.end(); len(w.violations) > 0 {
+				w.end()
+				if len(w.violations) > 0 {
 					t.Error(formatTrace(&Report{Violations: w.violations, Events: w.events}))
 				}
 			})

@@ -104,7 +104,8 @@ func migrate(t *testing.T, seed uint64, p *Profile, rounds int, startFaults func
 		t.Fatal(err)
 	}
 	m.source = m.kafka(sourceHost)
-	if w.calm(); w.ctx.Err() == nil {
+	w.calm()
+	if w.ctx.Err() == nil {
 		if err := m.run(rounds, startFaults); err != nil {
 			w.violate("%v: %v", kind, err)
 		}
@@ -138,7 +139,8 @@ func (m *migration) retry(f func(ctx context.Context, host hostID) error) (err e
 	for i := 0; time.Now().Before(deadline); i++ {
 		ctx, cancel := context.WithTimeout(m.ctx, 10*time.Second)
 		err = f(ctx, hostID(1+i%m.profile.nodes))
-		if cancel(); err == nil || !m.sleep(500*time.Millisecond) {
+		cancel()
+		if err == nil || !m.sleep(500*time.Millisecond) {
 			break
 		}
 	}
@@ -298,7 +300,8 @@ func (m *migration) audit() error {
 		if s.Name == "" {
 			return nil
 		}
-		if m.sleep(6 * time.Second); s.Lost > 0 { // the manager has seen the source's end offsets afterwards
+		m.sleep(6 * time.Second)
+		if s.Lost > 0 { // the manager has seen the source's end offsets afterwards
 			return fmt.Errorf("the mirror has lost records: %+v", *s)
 		}
 		r := mirrorapi.Alter{Action: mirrorapi.Delete}

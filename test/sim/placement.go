@@ -115,7 +115,8 @@ func (w *World) checkShards(shards []kmsg.MetadataResponseTopicPartition) error 
 		onDisks = append(onDisks, fmt.Sprint(slices.Sorted(slices.Values(nodes))))
 	}
 	slices.Sort(assigned)
-	if slices.Sort(onDisks); !slices.Equal(assigned, onDisks) {
+	slices.Sort(onDisks)
+	if !slices.Equal(assigned, onDisks) {
 		return fmt.Errorf("the shards are assigned to %v and stored on %v", assigned, onDisks)
 	}
 	return nil

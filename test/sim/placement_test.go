@@ -35,12 +35,14 @@ func script(t *testing.T, steps func(w *World, c *clients)) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(1, p, nil)
 		if c := newClients(w); c.prepare() {
-			if w.operator.ensureSpare(); w.converges() {
+			w.operator.ensureSpare()
+			if w.converges() {
 				steps(w, c)
 				w.converges()
 			}
 		}
-		if w.end(); len(w.violations) > 0 {
+		w.end()
+		if len(w.violations) > 0 {
 			t.Error(formatTrace(&Report{Violations: w.violations, Events: w.events}))
 		}
 	})

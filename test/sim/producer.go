@@ -78,7 +78,8 @@ func (p *producer) deliver(partition int32, records []message.Record, acknowledg
 				w.violate("%s got offset %d for a batch on queue %d that is stored at %d", p.name, offset, partition,
 					acked)
 			}
-			if acked = offset; p.kafka.rng.IntN(10) > 0 {
+			acked = offset
+			if p.kafka.rng.IntN(10) > 0 {
 				return true
 			}
 			continue // resend it

@@ -62,7 +62,8 @@ func (r *retrier) run() {
 		}
 		queues, _ := r.queues(topic)
 		again, _ := r.queues(retryTopic)
-		if queues = append(queues, again...); len(queues) > 0 {
+		queues = append(queues, again...)
+		if len(queues) > 0 {
 			r.visit(faults.Pick(r.rng, queues...))
 		}
 		w.sleep(time.Duration(r.rng.Int64N(int64(w.profile.think))))

@@ -80,7 +80,8 @@ func measureCluster(t *testing.T, nodes int) (s scale) {
 		if growTo(w, nodes) {
 			s.medianTraffic, s.maxTraffic = idleTraffic(w)
 		}
-		if w.end(); len(w.violations) > 0 {
+		w.end()
+		if len(w.violations) > 0 {
 			t.Fatal(formatTrace(&Report{Violations: w.violations, Events: w.events}))
 		}
 		var err error

@@ -115,7 +115,8 @@ func expectDetection(t *testing.T, breakIt func(*Profile), reasons ...string) {
 			noticed++
 		}
 	}
-	if t.Logf("%d of %d simulations detected the bug", noticed, seeds); noticed == 0 {
+	t.Logf("%d of %d simulations detected the bug", noticed, seeds)
+	if noticed == 0 {
 		t.Fatalf("no simulation detected the bug; other violations:\n%s", strings.Join(others, "\n"))
 	}
 }
@@ -259,7 +260,8 @@ func TestSimDetectsPartitionsWithTwoOwners(t *testing.T) {
 func TestSimMQTT(t *testing.T) {
 	for seed := *first; seed < *first+uint64(*seeds); seed++ {
 		p := NewProfile(seed)
-		if p.idle(); *seeds <= defaultSeeds {
+		p.idle()
+		if *seeds <= defaultSeeds {
 			p.only("kill", "power", "power all", "stop", "isolate")
 		}
 		p.mqtt = true

@@ -133,7 +133,8 @@ func (t *table) update(number int) {
 	defer p.kafka.close()
 	for known := false; !t.c.over(); t.c.w.sleep(time.Duration(p.kafka.rng.Int64N(int64(t.c.w.profile.think)))) {
 		if !known {
-			if p.id, p.epoch, known = p.kafka.producerID(); !known {
+			p.id, p.epoch, known = p.kafka.producerID()
+			if !known {
 				return
 			}
 			p.sequences = map[int32]int32{}

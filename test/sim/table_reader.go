@@ -106,7 +106,8 @@ func (r *tableReader) read() (atEnd bool, err error) {
 		if u == nil {
 			continue
 		}
-		if r.latest[u.key] = record.offset; u.deletion != record.deletion {
+		r.latest[u.key] = record.offset
+		if u.deletion != record.deletion {
 			r.t.c.w.violate("%s read %s with tombstone=%t, want %t", r.source.reader(), u.name, record.deletion,
 				u.deletion)
 		}

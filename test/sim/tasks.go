@@ -197,7 +197,8 @@ func (t *tasks) readDeadLetters(r *rocket) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, one := range t.all {
-		if one.dead = dead[strconv.Itoa(one.number)]; one.stored && !one.acceptSent && len(one.dead) == 0 {
+		one.dead = dead[strconv.Itoa(one.number)]
+		if one.stored && !one.acceptSent && len(one.dead) == 0 {
 			return errors.Join(fmt.Errorf("task %d is neither acknowledged nor a dead letter", one.number), routeErr)
 		}
 	}

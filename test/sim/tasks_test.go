@@ -116,7 +116,8 @@ func TestHangingConsumer(t *testing.T) {
 					t.Fatalf("its task was delivered %d times", len(got))
 				}
 				late := got[1].received.Sub(due)
-				if t.Logf("its task was redelivered %v after its due time", late); late < -logTick || late > 100*ms {
+				t.Logf("its task was redelivered %v after its due time", late)
+				if late < -logTick || late > 100*ms {
 					t.Error("that is not within 100 ms")
 				}
 			})
@@ -132,7 +133,8 @@ func onOneQueue(t *testing.T, test func(*testing.T, *tasks, client.Queue)) {
 		p.partitions, p.delay, p.diskTime = 1, 200*time.Microsecond, time.Millisecond
 		w := newWorld(1, p, nil)
 		defer func() {
-			if w.end(); len(w.violations) > 0 {
+			w.end()
+			if len(w.violations) > 0 {
 				t.Error(w.violations)
 			}
 		}()

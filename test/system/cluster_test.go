@@ -68,7 +68,8 @@ func startCluster(ctx context.Context, t *testing.T, args ...string) *cluster {
 	for id := int32(1); id <= members; id++ {
 		o := c.net.options(id)
 		o.Binary, o.Older, o.DataDir = cmp.Or(*older, node.Binary), *older != "", filepath.Join(t.TempDir(), "data")
-		if o.MQTT = !o.Older; needsDisks() {
+		o.MQTT = !o.Older
+		if needsDisks() {
 			o.DataDir = filepath.Join(c.mount(id), "data")
 		}
 		o.Args = append(o.Args, "--node-id", fmt.Sprint(id), "--controller-quorum-voters", strings.Join(voters, ","),

@@ -31,7 +31,8 @@ func sendCrowd(t *testing.T, n *node.Node) (topic string, begin time.Time) {
 	t.Helper()
 	for delay := 3 * time.Second; ; delay *= 2 {
 		topic = "crowd-" + delay.String()
-		if begin = sendCrowdFor(t, n, topic, delay); time.Until(begin) > 0 {
+		begin = sendCrowdFor(t, n, topic, delay)
+		if time.Until(begin) > 0 {
 			return topic, begin
 		}
 	}
@@ -64,7 +65,8 @@ func (a *arrivals) take(t *testing.T, records []*kgo.Record) {
 	now := time.Now()
 	for _, r := range records {
 		i, due := binary.BigEndian.Uint64(r.Value), time.UnixMilli(int64(binary.BigEndian.Uint64(r.Value[8:])))
-		if a.Got(fmt.Sprint(i)); now.Before(due) {
+		a.Got(fmt.Sprint(i))
+		if now.Before(due) {
 			t.Errorf("message %d came %v early", i, due.Sub(now))
 		}
 		a.lateness = append(a.lateness, now.Sub(due))

@@ -154,7 +154,8 @@ func mustHaveMoved(ctx context.Context, t *testing.T, seeds []string) {
 		fetches := reader.PollFetches(ctx)
 		must.OK(t, fetches.Err0())
 		fetches.EachRecord(func(r *kgo.Record) {
-			if read[r.Partition] = r.Offset + 1; !r.Attrs.IsControl() {
+			read[r.Partition] = r.Offset + 1
+			if !r.Attrs.IsControl() {
 				seen[string(r.Value)]++
 			}
 		})
@@ -165,7 +166,8 @@ func mustHaveMoved(ctx context.Context, t *testing.T, seeds []string) {
 			wrong = append(wrong, fmt.Sprintf("%s: %d times", value, seen[value]))
 		}
 	}
-	if slices.Sort(wrong); len(wrong) > 0 {
+	slices.Sort(wrong)
+	if len(wrong) > 0 {
 		t.Errorf("%d of %d records were not seen once: %.20q", len(wrong), exactlyOnceRecords, wrong)
 	}
 }

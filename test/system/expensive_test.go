@@ -232,7 +232,8 @@ func entriesOf(key kmsg.Key) int {
 // build returns a request with the given number of entries, or false if the API has no list of this shape.
 func (s kafkaShape) build(key, version int16, entries int) (kmsg.Request, bool) {
 	r := kmsg.RequestForKey(key)
-	if r.SetVersion(version); kmsg.Key(key) == kmsg.Produce || kmsg.Key(key) == kmsg.Fetch {
+	r.SetVersion(version)
+	if kmsg.Key(key) == kmsg.Produce || kmsg.Key(key) == kmsg.Fetch {
 		r.SetVersion(12) // the last version with topic names
 	}
 	if produce, ok := r.(*kmsg.ProduceRequest); ok {
@@ -263,7 +264,8 @@ func encodedList(r kmsg.Request, v reflect.Value) reflect.Value {
 			before := len(r.AppendTo(nil))
 			f.Set(reflect.MakeSlice(f.Type(), 1, 1))
 			after := len(r.AppendTo(nil))
-			if f.SetZero(); after > before {
+			f.SetZero()
+			if after > before {
 				return f
 			}
 		}

@@ -154,7 +154,8 @@ func missing(expr string, shown map[string]map[string]bool) (complaints []string
 	}
 	for _, by := range grouping.FindAllStringSubmatch(expr, -1) {
 		for _, label := range strings.Split(by[1], ",") {
-			if label = strings.TrimSpace(label); len(complaints) == 0 && !labels[label] &&
+			label = strings.TrimSpace(label)
+			if len(complaints) == 0 && !labels[label] &&
 				!slices.Contains(fromPrometheus, label) {
 				complaints = append(complaints, "nothing has the label "+label)
 			}

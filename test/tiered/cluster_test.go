@@ -32,7 +32,8 @@ func (w *world) started(nodes []*node.Node, err error) []*node.Node {
 	w.ok(err)
 	w.Cleanup(func() {
 		for _, n := range nodes {
-			if n.Kill(); w.Failed() {
+			n.Kill()
+			if w.Failed() {
 				w.Logf("log of process %d:\n%s", n.PID(), n.Log())
 			}
 		}

@@ -166,7 +166,8 @@ func (w *world) readBack(kafka, nameServer string, count int) {
 	w.ok(err)
 	defer func() { _ = rocket.Close() }()
 	queues, err := rocket.Queues(w.ctx, topic)
-	if w.ok(err); len(queues) != partitions {
+	w.ok(err)
+	if len(queues) != partitions {
 		w.Fatalf("the route has %d queues", len(queues))
 	}
 	for _, q := range queues {

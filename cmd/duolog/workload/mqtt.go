@@ -98,7 +98,8 @@ func (r *mqttRun) connect(
 			r.clients = append(r.clients, c)
 			r.mu.Unlock()
 			completed, err := setUp(i, c)
-			if r.note(err); err == nil {
+			r.note(err)
+			if err == nil {
 				r.serving.Go(func() { r.note(c.serve(r.received, completed)) })
 			}
 			return nil

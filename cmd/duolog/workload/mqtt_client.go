@@ -200,7 +200,8 @@ func (c *mqttClient) close() {
 	_ = c.conn.SetWriteDeadline(time.Now().Add(time.Second)) // releases a blocked writer
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed = true; c.pinger != nil {
+	c.closed = true
+	if c.pinger != nil {
 		c.pinger.Stop()
 	}
 	disconnect := &mqtt.Notice{Kind: mqtt.TypeDisconnect}

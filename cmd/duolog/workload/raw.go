@@ -77,7 +77,8 @@ func (b *kafkaBroker) writeRaw(ctx context.Context, p *Progress) (took time.Dura
 	for giveUp := time.Now().Add(stallTimeout); ; time.Sleep(busyWait) {
 		before := p.Records.Load()
 		elapsed, err := b.writeToLeaders(ctx, p, b.options.Time-took)
-		if took += elapsed; p.Records.Load() > before {
+		took += elapsed
+		if p.Records.Load() > before {
 			giveUp = time.Now().Add(stallTimeout)
 		}
 		if !leaderChanged(err) || time.Now().After(giveUp) || took >= b.options.Time && p.Records.Load() == 0 {

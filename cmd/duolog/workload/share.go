@@ -53,7 +53,8 @@ func (b *kafkaBroker) lease(ctx context.Context, group string, topics []string, 
 		fetches, bytes := client.PollFetches(ctx), 0
 		fetches.EachRecord(func(r *kgo.Record) { bytes += len(r.Value) })
 		client.MarkAcks(kgo.AckAccept)
-		if f.note(cmp.Or(fetches.Err(), client.FlushAcks(ctx))); ctx.Err() != nil {
+		f.note(cmp.Or(fetches.Err(), client.FlushAcks(ctx)))
+		if ctx.Err() != nil {
 			return failed(ctx)
 		}
 		if n := fetches.NumRecords(); n > 0 {

@@ -51,7 +51,8 @@ func (t *Histogram) Count() (n int64) {
 func (t *Histogram) At(quantile float64) time.Duration {
 	want := int64(quantile * float64(t.Count()))
 	for i, sum := 0, int64(0); i < len(t.buckets); i++ {
-		if sum += t.buckets[i].Load(); sum > want || sum > 0 && sum == want {
+		sum += t.buckets[i].Load()
+		if sum > want || sum > 0 && sum == want {
 			return time.Duration(min(highest(i), t.maxMicros.Load())) * time.Microsecond
 		}
 	}

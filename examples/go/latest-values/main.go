@@ -62,7 +62,8 @@ func main() {
 	check(board.Subscribe(topic, consumer.MessageSelector{},
 		func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
 			for _, m := range messages {
-				if prices[m.GetKeys()] = string(m.Body); len(m.Body) == 0 {
+				prices[m.GetKeys()] = string(m.Body)
+				if len(m.Body) == 0 {
 					delete(prices, m.GetKeys())
 				}
 				if m.QueueOffset == last {

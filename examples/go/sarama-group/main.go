@@ -62,7 +62,8 @@ func (m *member) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.
 	for record := range claim.Messages() {
 		fmt.Printf("%s = %s\n", record.Key, record.Value)
 		session.MarkMessage(record, "")
-		if m.left--; m.left == 0 {
+		m.left--
+		if m.left == 0 {
 			m.stop()
 			return nil
 		}

@@ -62,7 +62,8 @@ func ParseURL(location string) (bucket, prefix string, err error) {
 		return "", "", fmt.Errorf("bucket %q is a directory bucket (S3 Express One Zone), whose listings are not "+
 			"sorted; use a general purpose bucket", bucket)
 	}
-	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+	prefix = strings.Trim(prefix, "/")
+	if prefix != "" {
 		prefix += "/"
 	}
 	return bucket, prefix, nil

@@ -31,7 +31,8 @@ func (w Weights) Next(rng *rand.Rand) int {
 	}
 	n := rng.IntN(max(sum, 1))
 	for i, weight := range w {
-		if n -= weight; n < 0 {
+		n -= weight
+		if n < 0 {
 			return i
 		}
 	}

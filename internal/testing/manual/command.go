@@ -30,7 +30,8 @@ func (p *Page) Commands(program string) []Command {
 				begins = block.Line + i
 			}
 			more, goesOn := strings.CutSuffix(strings.TrimRight(line, "\r"), `\`)
-			if whole += more; !goesOn {
+			whole += more
+			if !goesOn {
 				all = append(all, calls(program, begins, whole)...)
 				whole = ""
 			}

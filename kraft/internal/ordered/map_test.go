@@ -83,7 +83,8 @@ func TestIterationStopsEarly(t *testing.T) {
 	}
 	var got []int
 	for v := range m.Values() {
-		if got = append(got, v); len(got) == 2 {
+		got = append(got, v)
+		if len(got) == 2 {
 			break
 		}
 	}

@@ -111,7 +111,8 @@ func (m Mapping) Topics(filter string) (topics []string) {
 
 func items(list string) (all []string) {
 	for item := range strings.SplitSeq(list, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			all = append(all, item)
 		}
 	}

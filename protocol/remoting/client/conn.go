@@ -134,7 +134,8 @@ func (c *conn) write() {
 		c.mu.Unlock()
 		_, err := c.socket.Write(out)
 		c.mu.Lock()
-		if c.spare = out[:0]; cap(out) > maxRetainedBuffer {
+		c.spare = out[:0]
+		if cap(out) > maxRetainedBuffer {
 			c.spare = nil
 		}
 		if err != nil && c.failed == nil {

@@ -232,7 +232,8 @@ func (t *tracer) buildTrace(ctx context.Context, m *Message) (Trace, error) {
 		if !w.same(m) {
 			continue
 		}
-		if s.Steps = append(s.Steps, w.step()); isCopyTopic(w.Topic) {
+		s.Steps = append(s.Steps, w.step())
+		if isCopyTopic(w.Topic) {
 			groups = append(groups, groupOfCopy(&w.Message))
 		}
 	}
@@ -388,7 +389,8 @@ func (t *tracer) reader(ctx context.Context, m *Message, group string, copies []
 	if err != nil {
 		return r, err
 	}
-	if r.Behind = max(0, at.Offset+1-committed); r.Behind == 0 {
+	r.Behind = max(0, at.Offset+1-committed)
+	if r.Behind == 0 {
 		r.State = ReaderPast
 	}
 	return r, nil

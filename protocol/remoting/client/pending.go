@@ -85,7 +85,8 @@ func (c *Client) findDelayed(ctx context.Context, b Broker, key string) (all []p
 			all = append(all, w...)
 		}
 		seen += len(page.Delayed)
-		if next = page.Next; next == "" {
+		next = page.Next
+		if next == "" {
 			break
 		}
 	}
@@ -112,7 +113,8 @@ func (c *Client) findPrepared(ctx context.Context, b Broker, key string) (all []
 			all = append(all, w...)
 		}
 		seen += len(page.Messages)
-		if next = page.Next; next == "" {
+		next = page.Next
+		if next == "" {
 			break
 		}
 	}

@@ -259,7 +259,8 @@ func (p *Snapshot) Pin() (release func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for _, r := range p.runs {
-			if s.pinned[r.name]--; s.pinned[r.name] == 0 {
+			s.pinned[r.name]--
+			if s.pinned[r.name] == 0 {
 				delete(s.pinned, r.name)
 			}
 		}

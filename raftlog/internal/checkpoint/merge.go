@@ -14,7 +14,8 @@ func mergeFrom(runs []runInfo, added int64) int {
 	}
 	from, later := len(runs)-2, int64(0)
 	for i := len(runs) - 2; i >= 0; i-- {
-		if later += runs[i+1].bytes; i > 0 && later > runs[i].bytes {
+		later += runs[i+1].bytes
+		if i > 0 && later > runs[i].bytes {
 			from = i
 		}
 	}

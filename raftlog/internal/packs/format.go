@@ -101,7 +101,8 @@ func decodeHeader(b []byte, size int64) (header, error) {
 		Bytes: size,
 	}
 	h.table = int64(v(6))
-	if h.Kept = h.table - headerBytes - commandBytes*int64(h.Commands); h.Commands > math.MaxUint32 ||
+	h.Kept = h.table - headerBytes - commandBytes*int64(h.Commands)
+	if h.Commands > math.MaxUint32 ||
 		h.table < headerBytes || h.table > math.MaxUint32 || h.Kept < 0 || h.size() != size {
 		return h, fmt.Errorf("file size %d does not match the header", size)
 	}

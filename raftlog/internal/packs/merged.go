@@ -402,8 +402,9 @@ func (h mergedHandle) scan(info Info, from, to uint64, visit func(*Command) erro
 		if p.segment != segment || info.First+uint64(p.entry) > to {
 			return nil
 		}
-		if buf = slices.Grow(buf[:0], mergedCommand+int(p.length))[:mergedCommand+
-			int(p.length)]; int64(p.at)+int64(len(buf)) > h.Body {
+		buf = slices.Grow(buf[:0], mergedCommand+int(p.length))[:mergedCommand+
+			int(p.length)]
+		if int64(p.at)+int64(len(buf)) > h.Body {
 			return h.Corrupt("command at byte %d has invalid length %d", p.at, p.length)
 		}
 		c, err := h.command(buf, int64(p.at))
@@ -428,7 +429,8 @@ func (h mergedHandle) command(buf []byte, at int64) (c Command, err error) {
 	if int(le.Uint32(buf[48:])) != len(buf)-mergedCommand || crc32c.Update(h.Seed, buf[4:]) != le.Uint32(buf) {
 		return c, h.Corrupt("checksum mismatch in command at byte %d", at)
 	}
-	if c.decodeMerged(buf); c.Head > len(c.Bytes) {
+	c.decodeMerged(buf)
+	if c.Head > len(c.Bytes) {
 		return c, h.Corrupt("command at byte %d has invalid head length %d", at, c.Head)
 	}
 	return c, nil

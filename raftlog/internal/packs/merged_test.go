@@ -215,10 +215,12 @@ func TestMergedPowerLoss(t *testing.T) {
 		if err == nil {
 			err = errors.Join(write(s, infos[0], all[0]), write(s, infos[1], all[1]))
 		}
-		if packed = err == nil; packed {
+		packed = err == nil
+		if packed {
 			err = merge(s, infos, all)
 		}
-		if mergedOnce = packed && err == nil; mergedOnce {
+		mergedOnce = packed && err == nil
+		if mergedOnce {
 			err = merge(s, infos, less)
 		}
 		mergedTwice = mergedOnce && err == nil

@@ -216,7 +216,8 @@ func salvageMerged(fs *vfs.Staged, file string, uid [16]byte, repair RepairFunc)
 	complete := !skipped && sealed.BeginsTable(data[end:], seed)
 	for _, sequence := range sequences {
 		r := segments[sequence]
-		if r.Incomplete = !complete; old != nil {
+		r.Incomplete = !complete
+		if old != nil {
 			r.Incomplete = uint64(len(r.Commands)+len(r.Corrupt)) < r.Info.Commands
 		}
 		if err := r.repair(repair); err != nil {

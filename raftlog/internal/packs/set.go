@@ -245,7 +245,8 @@ func (s *Set) acquire(ctx context.Context, sequence uint64) (*pack, error) {
 func (s *Set) release(p *pack) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p.users--; p.users == 0 && p.forgotten {
+	p.users--
+	if p.users == 0 && p.forgotten {
 		p.close()
 	}
 }
@@ -254,7 +255,8 @@ func (s *Set) release(p *pack) {
 func (s *Set) forget(sequence uint64) {
 	if p := s.open[sequence]; p != nil {
 		delete(s.open, sequence)
-		if p.forgotten = true; p.users == 0 {
+		p.forgotten = true
+		if p.users == 0 {
 			p.close()
 		}
 	}

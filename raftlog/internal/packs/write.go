@@ -75,7 +75,8 @@ func (w *writer) finish() error {
 		sealPage(w.seed, number, page)
 		firsts = append(firsts, page[:firstBytes]...)
 		w.rows = w.rows[n:]
-		if w.buf = append(w.buf, page...); len(w.buf) >= writeBytes {
+		w.buf = append(w.buf, page...)
+		if len(w.buf) >= writeBytes {
 			if err := w.flush(); err != nil {
 				return err
 			}

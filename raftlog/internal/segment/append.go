@@ -90,7 +90,8 @@ func (l *Log) fit(hard *HardState, entries []Entry) (n int, fits bool) {
 		return 0, hard != nil
 	}
 	for n < len(entries) {
-		if free -= frameSpan(entries[n].Len()); free < 0 {
+		free -= frameSpan(entries[n].Len())
+		if free < 0 {
 			break
 		}
 		n++

@@ -97,7 +97,8 @@ func readAnything(l *Log, n uint64) error {
 		count := 0
 		stop := errors.New("enough")
 		err := l.Scan(i, func(e Entry, _ Location) error {
-			if count++; count > 10 {
+			count++
+			if count > 10 {
 				return stop
 			}
 			return check(e)

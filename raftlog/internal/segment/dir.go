@@ -116,7 +116,8 @@ func makeSegment(o *Options, h *header, need int64, pool *spares) (*segment, vfs
 // segmentFile opens a file of at least minSize bytes under a temporary name, and sets the size of s.
 func segmentFile(o *Options, h *header, s *segment, minSize int64, pool *spares) (string, vfs.File, error) {
 	if old, ok := pool.take(minSize); ok {
-		if s.size = old.size; old.written {
+		s.size = old.size
+		if old.written {
 			h.flags |= flagWritten
 		}
 		name := path.Join(o.Dir, old.name)
@@ -127,7 +128,8 @@ func segmentFile(o *Options, h *header, s *segment, minSize int64, pool *spares)
 	name := path.Join(o.Dir, s.name+tempSuffix)
 	s.size = max(o.Space.Refresh().SegmentBytes(o.SegmentBytes), minSize)
 	file, err := newFile(o.FS, name, s.size)
-	if minSize = max(minSize, minSegmentBytes); errors.Is(err, vfs.ErrNoSpace) && s.size > minSize {
+	minSize = max(minSize, minSegmentBytes)
+	if errors.Is(err, vfs.ErrNoSpace) && s.size > minSize {
 		s.size = minSize
 		file, err = newFile(o.FS, name, s.size)
 	}
@@ -198,7 +200,8 @@ func tidy(o *Options, l listing) ([]spare, error) {
 		if err != nil {
 			return nil, err
 		}
-		if s.size = size; o.keepsSpare(size) && len(kept) < o.Spare {
+		s.size = size
+		if o.keepsSpare(size) && len(kept) < o.Spare {
 			kept = append(kept, s)
 		} else {
 			gone = append(gone, s.name)

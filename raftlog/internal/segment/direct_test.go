@@ -209,7 +209,8 @@ func TestWithoutDirectWrites(t *testing.T) {
 				t.Errorf("%+v: direct writes are tried again: %v, want %v and not at once", c.fs, again, c.again)
 			}
 		}
-		if l.Abandon(); c.fs.rings != 0 {
+		l.Abandon()
+		if c.fs.rings != 0 {
 			t.Errorf("%+v: the ring is kept", c.fs)
 		}
 	}

@@ -28,7 +28,8 @@ func FuzzFrame(f *testing.F) {
 		if len(b) >= frameBytes {
 			if got, whole := decodeFrame(b, seed); whole {
 				again := make([]byte, frameBytes)
-				if got.encode(again, seed); !bytes.Equal(again, b[:frameBytes]) {
+				got.encode(again, seed)
+				if !bytes.Equal(again, b[:frameBytes]) {
 					t.Fatalf("%x decodes to %+v, which encodes to %x", b[:frameBytes], got, again)
 				}
 			}

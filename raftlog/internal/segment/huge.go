@@ -93,7 +93,8 @@ func (h *hugeReads) preparePage(ctx context.Context, file vfs.HugePager, r *page
 			return false
 		}
 		var mine bool
-		if loaded, mine = h.recordProbe(r, cached); mine {
+		loaded, mine = h.recordProbe(r, cached)
+		if mine {
 			defer close(loaded)
 			off, failed := r.number*vfs.HugePage, error(nil)
 			return vfs.Await(ctx, func() { failed = file.LoadHugePage(off) }) == nil && failed == nil
@@ -120,7 +121,8 @@ func (h *hugeReads) use(r *pageRead) (loaded chan struct{}, known bool) {
 		return nil, false
 	}
 	saved := min(r.size+readCost, p.unused)
-	if p.unused -= saved; p.loaded != nil {
+	p.unused -= saved
+	if p.loaded != nil {
 		h.unused = max(h.unused-saved, 0)
 	}
 	return p.loaded, true
@@ -139,7 +141,8 @@ func (h *hugeReads) recordProbe(r *pageRead, cached bool) (loaded chan struct{},
 	}
 	rest := vfs.HugePage - r.size
 	if !cached {
-		if h.unused = max(h.unused-(r.size+readCost)/trialShare, 0); h.unused+rest > maxUnused {
+		h.unused = max(h.unused-(r.size+readCost)/trialShare, 0)
+		if h.unused+rest > maxUnused {
 			return nil, false
 		}
 		h.unused, loaded = h.unused+rest, make(chan struct{})

@@ -89,7 +89,8 @@ func TestHugePagesCostLittleMoreThanTheySave(t *testing.T) {
 		// After any earlier read pattern, a backlog soon gets huge pages.
 		c = &pageCache{huge: map[int64]bool{}}
 		batches := interleaved(16_000, 1)
-		if c.read(&h, 2, 16_000, batches); c.missed > len(batches)/10 {
+		c.read(&h, 2, 16_000, batches)
+		if c.missed > len(batches)/10 {
 			t.Errorf("after %s: %d of %d reads miss the cache", tc.name, c.missed, len(batches))
 		}
 	}
@@ -98,7 +99,8 @@ func TestHugePagesCostLittleMoreThanTheySave(t *testing.T) {
 func TestNoUnneededHugePageLoads(t *testing.T) {
 	batches := interleaved(16_000, 1)
 	cached := &pageCache{all: true}
-	if cached.read(new(hugeReads), 1, 16_000, batches); cached.work > 0 || cached.probes > len(batches)/20 {
+	cached.read(new(hugeReads), 1, 16_000, batches)
+	if cached.work > 0 || cached.probes > len(batches)/20 {
 		t.Errorf("%d cached reads: %d probes, %d bytes of work", len(batches), cached.probes, cached.work)
 	}
 	unsupported := &pageCache{err: errors.ErrUnsupported}
@@ -112,11 +114,13 @@ func TestHugePagesOverTime(t *testing.T) {
 	var h hugeReads
 	c := &pageCache{huge: map[int64]bool{}, pause: time.Second}
 	batches := interleaved(16_000, 1)
-	if c.read(&h, 1, 16_000, batches); c.missed > 0 {
+	c.read(&h, 1, 16_000, batches)
+	if c.missed > 0 {
 		t.Errorf("%d reads of a slow consumer miss the cache", c.missed)
 	}
 	clear(c.huge)
-	if c.read(&h, 1, 16_000, batches[len(batches)-100:]); c.missed > 0 {
+	c.read(&h, 1, 16_000, batches[len(batches)-100:])
+	if c.missed > 0 {
 		t.Errorf("%d reads of evicted data miss the cache", c.missed)
 	}
 }
@@ -163,11 +167,13 @@ func TestReadersOfOnePageWaitForOneLoad(t *testing.T) {
 				prepared.Add(1)
 			}()
 		}
-		if synctest.Wait(); prepared.Load() > 0 {
+		synctest.Wait()
+		if prepared.Load() > 0 {
 			t.Errorf("%d readers go on during the load", prepared.Load())
 		}
 		off := <-c.loads
-		if synctest.Wait(); off != vfs.HugePage || prepared.Load() != 4 {
+		synctest.Wait()
+		if off != vfs.HugePage || prepared.Load() != 4 {
 			t.Errorf("%d readers go on after a load at %d", prepared.Load(), off)
 		}
 	})

@@ -111,7 +111,8 @@ func (g *ledger) explain(l *Log, rec Recovered) (int, error) {
 	reason := error(nil)
 	for n := len(g.frames); n >= g.synced; n-- {
 		m := g.state(n)
-		if reason = m.matches(rec, got); reason == nil {
+		reason = m.matches(rec, got)
+		if reason == nil {
 			return n, nil
 		}
 	}

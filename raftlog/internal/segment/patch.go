@@ -158,7 +158,8 @@ func correctByte(b []byte, valid func() bool) bool {
 	}
 	for i := range b {
 		for range 255 {
-			if b[i]++; valid() {
+			b[i]++
+			if valid() {
 				return true
 			}
 		}

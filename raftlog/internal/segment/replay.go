@@ -53,7 +53,8 @@ func (r *replay) frame(f *frame, payload []byte, off int64) (reason string) {
 	case typeClean:
 		r.clean = true
 	default:
-		if reason = r.entry(f, off); reason != "" {
+		reason = r.entry(f, off)
+		if reason != "" {
 			return reason
 		}
 	}

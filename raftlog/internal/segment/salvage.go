@@ -280,13 +280,15 @@ func (s *salvager) scan() error {
 		case intact:
 			err = s.repairPayload(p)
 		default:
-			if p.frame, intact = s.correctHeader(off); intact {
+			p.frame, intact = s.correctHeader(off)
+			if intact {
 				s.add(p)
 			} else {
 				err = s.fillGap(off)
 			}
 		}
-		if s.truncated = errors.Is(err, ErrTruncate); s.truncated {
+		s.truncated = errors.Is(err, ErrTruncate)
+		if s.truncated {
 			return nil
 		}
 		if err != nil {
@@ -401,7 +403,8 @@ func Salvaged(fs vfs.FS, dir string) (bool, error) {
 			return false, err
 		}
 		h, err := readHeader(file)
-		if file.Close(); err == nil && h.flags&flagSalvaged != 0 {
+		file.Close()
+		if err == nil && h.flags&flagSalvaged != 0 {
 			return true, nil
 		}
 	}

@@ -29,7 +29,8 @@ func (s *salvager) hole(off int64, index uint64, resume int64) *Hole {
 		Offset: off + frameBytes}
 	h.Superseded = s.nextFirst > 0 && s.nextFirst <= index
 	for f, ok := s.probe(resume); ok && !h.Superseded; f, ok = s.probe(f.off + frameSpan(int(f.length))) {
-		if h.Superseded = f.isEntry() && f.index <= index; !h.Superseded && f.commit >= index {
+		h.Superseded = f.isEntry() && f.index <= index
+		if !h.Superseded && f.commit >= index {
 			break
 		}
 	}
@@ -60,7 +61,8 @@ func (s *salvager) fillGap(off int64) error {
 	s.changed = true
 	last, end, term := s.floor, s.end, s.floorTerm
 	if next, ok := s.probe(off); ok {
-		if last, end, term = next.index, next.off, 0; next.isEntry() {
+		last, end, term = next.index, next.off, 0
+		if next.isEntry() {
 			last--
 		}
 	}
@@ -76,7 +78,8 @@ func (s *salvager) fillGap(off int64) error {
 		if index == s.floor || index == last {
 			h.Term = max(h.Term, term)
 		}
-		if h.Max = int(end-h.Offset) - int(last-index)*frameBytes; h.Max < 0 {
+		h.Max = int(end-h.Offset) - int(last-index)*frameBytes
+		if h.Max < 0 {
 			return fmt.Errorf("entries %d to %d do not fit before byte %d", index, last, end)
 		}
 		if index == last && !open {

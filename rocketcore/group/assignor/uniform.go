@@ -78,7 +78,8 @@ func (u *uniform) even() {
 	quota := make([]int, len(u.members))
 	for i := range u.members {
 		quota[i] = base
-		if u.keep(i, base+min(extra, 1)); len(u.shares[i]) > base {
+		u.keep(i, base+min(extra, 1))
+		if len(u.shares[i]) > base {
 			quota[i]++
 			extra--
 		}
@@ -98,7 +99,8 @@ func (u *uniform) even() {
 	for q := range u.free {
 		turn %= len(open)
 		i := open[turn]
-		if u.shares[i] = append(u.shares[i], q); len(u.shares[i]) < quota[i] {
+		u.shares[i] = append(u.shares[i], q)
+		if len(u.shares[i]) < quota[i] {
 			turn++
 		} else {
 			open = slices.Delete(open, turn, turn+1)

@@ -138,9 +138,11 @@ func (r *Round) learn(h *hasher, b *compacted.Batch) error {
 		return err
 	}
 	inspect, ordinal := a.Batch.IsControl(), first
-	if r.hashed = r.hashed[:0]; !inspect {
+	r.hashed = r.hashed[:0]
+	if !inspect {
 		err = a.Batch.EachKeyed(message.Limits{}, r.attributes, func(k message.Keyed) {
-			if ordinal++; k.Key != nil {
+			ordinal++
+			if k.Key != nil {
 				high, low := h.sum(k.Key)
 				r.hashed = append(r.hashed, version{high, low, ordinal})
 			}
@@ -173,7 +175,8 @@ func (r *Round) open(b *compacted.Batch) (state.Append, error) {
 	if err != nil {
 		return a, fmt.Errorf("the batch at offset %d: %w", b.Base, err)
 	}
-	if r.attributes = r.attributes[:0]; len(a.Attributes) > 0 {
+	r.attributes = r.attributes[:0]
+	if len(a.Attributes) > 0 {
 		if r.attributes, err = message.DecodeAttributesInto(r.attributes, a.Attributes); err != nil {
 			return a, fmt.Errorf("the batch at offset %d: %w", b.Base, err)
 		}
@@ -194,7 +197,8 @@ func (r *Round) Close() error { return r.newest.spill.close() }
 const payBytes = 64 << 10
 
 func (r *Round) pay(bytes int) error {
-	if r.unpaid += bytes; r.unpaid < payBytes {
+	r.unpaid += bytes
+	if r.unpaid < payBytes {
 		return nil
 	}
 	bytes, r.unpaid = r.unpaid, 0
@@ -236,7 +240,8 @@ func (r *Round) Copy(source Source, add func(*compacted.Batch) error) error {
 			return err
 		}
 		left, err := r.reduce(b, r.plans[read])
-		if read++; read == len(r.plans) {
+		read++
+		if read == len(r.plans) {
 			read, r.plans, r.newer = 0, r.plans[:0], r.newer[:0]
 		}
 		if err != nil || left == nil {
@@ -266,7 +271,8 @@ func (r *Round) want(s Stub) bool {
 		return false
 	}
 	p := plan{from: len(r.newer)}
-	if p.inspect, r.newer, r.failed = r.newest.of(r.next, s.Records, r.newer); r.failed != nil {
+	p.inspect, r.newer, r.failed = r.newest.of(r.next, s.Records, r.newer)
+	if r.failed != nil {
 		return false
 	}
 	r.next += 1 + uint32(s.Records)

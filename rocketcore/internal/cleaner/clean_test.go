@@ -31,7 +31,8 @@ func script(lines ...string) (queue []*compacted.Batch) {
 					r.Value = []byte{}
 				}
 			} else if key, value, _ := strings.Cut(field, "="); true {
-				if r.Value = []byte(value); key != "" {
+				r.Value = []byte(value)
+				if key != "" {
 					r.Key = []byte(key)
 				}
 			}
@@ -186,16 +187,19 @@ func TestTombstones(t *testing.T) {
 		{10_500, "1:b=1; 4:c=2"},
 	} {
 		o.Now = c.now
-		if left, _ = clean(t, left, o); show(t, left) != c.want {
+		left, _ = clean(t, left, o)
+		if show(t, left) != c.want {
 			t.Errorf("at %d: %s\nwant %s", c.now, show(t, left), c.want)
 		}
 	}
 	o.DeleteRetention = 1<<63 - 1
-	if left, _ = clean(t, script("a-"), o); show(t, left) != "0:a- until 9223372036854775807" {
+	left, _ = clean(t, script("a-"), o)
+	if show(t, left) != "0:a- until 9223372036854775807" {
 		t.Errorf("for ever: %s", show(t, left))
 	}
 	o.Now, o.DeleteRetention = 0, 0
-	if left, _ = clean(t, script("a-"), o); show(t, left) != "0:a- until 1" {
+	left, _ = clean(t, script("a-"), o)
+	if show(t, left) != "0:a- until 1" {
 		t.Errorf("at once: %s", show(t, left))
 	}
 }
@@ -429,7 +433,8 @@ func TestFailures(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			left := paid
 			o.Pay = func(ctx context.Context, _ int) error {
-				if left--; left < 0 {
+				left--
+				if left < 0 {
 					cancel()
 				}
 				return ctx.Err()

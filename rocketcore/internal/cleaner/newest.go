@@ -103,7 +103,8 @@ func (n *newest) is(ordinal uint32) (bool, error) {
 // loadWindow computes the bitmap for the records starting at first.
 func (n *newest) loadWindow(first uint32) error {
 	words := min((int(n.read-first)+64)/64, n.maxWords)
-	if n.first = first; len(n.bits) != words {
+	n.first = first
+	if len(n.bits) != words {
 		n.bits = make([]uint64, words)
 	} else {
 		clear(n.bits)

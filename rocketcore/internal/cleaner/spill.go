@@ -52,7 +52,8 @@ func (s *spill) add(versions []version, pay func(int) error) error {
 	for len(versions) > 0 {
 		n := min(len(versions), pageVersions)
 		buf = appendPage(buf, versions[:n])
-		if versions = versions[n:]; len(buf) == cap(buf) || len(versions) == 0 {
+		versions = versions[n:]
+		if len(buf) == cap(buf) || len(versions) == 0 {
 			if _, err := s.file.WriteAt(buf, s.end); err != nil {
 				return fmt.Errorf("write %s: %w", s.name, err)
 			}

@@ -50,7 +50,8 @@ func history(r *rand.Rand, base int64, n, size int) (all []Batch) {
 		}
 		all = append(all, b)
 		base, position, time = b.End(), position+message.Position(b.Count), time+r.Int64N(3)
-		if before += int64(len(b.Append)); r.IntN(3) == 0 {
+		before += int64(len(b.Append))
+		if r.IntN(3) == 0 {
 			position = message.NewPosition(position.Index()+1+r.Uint64N(3), 0)
 		}
 	}
@@ -396,7 +397,8 @@ func TestReadDuringReplace(t *testing.T) {
 		if b.text() != all[next].text() {
 			return false, fmt.Errorf("batch %d is %s", next, b.text())
 		}
-		if next++; next%40 == 0 {
+		next++
+		if next%40 == 0 {
 			return true, write(s, 7, 0, end, all)
 		}
 		return true, nil

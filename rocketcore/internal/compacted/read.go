@@ -80,7 +80,8 @@ func (h handle) reaching(x *extent, from, ms int64) (at, end int64, ok bool, err
 			return 0, 0, false, err
 		}
 		for i := range rows {
-			if end = follows; i+1 < len(rows) {
+			end = follows
+			if i+1 < len(rows) {
 				end = rows[i+1].at
 			}
 			if rows[i].at < from || rows[i].maxTime < ms {

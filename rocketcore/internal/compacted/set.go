@@ -132,7 +132,8 @@ func (s *Set) replace(queue uint64, pieces []piece) (had []*file) {
 	for _, p := range pieces {
 		p.file.live++
 	}
-	if s.queues[queue] = pieces; len(pieces) == 0 {
+	s.queues[queue] = pieces
+	if len(pieces) == 0 {
 		delete(s.queues, queue)
 	}
 	return had

@@ -124,7 +124,8 @@ func (f *files) close() {
 func (f *files) remove(e *list.Element) {
 	gone := f.order.Remove(e).(*file)
 	delete(f.open, gone.name)
-	if gone.dropped = true; gone.users == 0 {
+	gone.dropped = true
+	if gone.users == 0 {
 		gone.close()
 	}
 }

@@ -252,7 +252,8 @@ func TestWideRuns(t *testing.T) {
 			offset := i*MaxCount + 17
 			runs := 0
 			err := s.Visit(7, offset, nil, func(leaf Leaf, r Run) (bool, error) {
-				if runs++; runs > 1 {
+				runs++
+				if runs > 1 {
 					return true, nil
 				}
 				at, err := leaf.SearchOffset(r, offset)

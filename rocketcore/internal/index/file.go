@@ -209,7 +209,8 @@ func (f *file) entries(r Run, i int, dst []Entry) (int, error) {
 		}
 		gone := r.Count - again.Count
 		for ; n < len(dst) && i+n < gone; n++ {
-			if dst[n] = (Entry{Base: r.Base, MaxTime: minTime}); i+n == 0 {
+			dst[n] = (Entry{Base: r.Base, MaxTime: minTime})
+			if i+n == 0 {
 				dst[n].Size = int(again.Before - r.Before)
 			}
 		}

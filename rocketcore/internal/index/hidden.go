@@ -279,7 +279,8 @@ func (l Leaf) refs(from func(*Ref) bool, visit func(*Ref) bool) error {
 		for more := true; more; i++ {
 			m.guard.Lock()
 			var r Ref
-			if more = i < m.refs.n; more {
+			more = i < m.refs.n
+			if more {
 				r = *m.refs.at(i)
 			}
 			m.guard.Unlock()

@@ -106,7 +106,8 @@ func (t *KeyTable) Add(r KeyRow) {
 	}
 	last := t.parts[len(t.parts)-1]
 	t.size += last.add(r)
-	if t.n++; t.n%t.full == 0 {
+	t.n++
+	if t.n%t.full == 0 {
 		last.sort()
 		if t.spill.add(last) {
 			t.size -= last.free()

@@ -58,7 +58,8 @@ func (l Leaf) EachEntry(r Run, i int, visit func(*Entry) bool) error {
 				return nil
 			}
 		}
-		if i += n; n < len(part) {
+		i += n
+		if n < len(part) {
 			return nil
 		}
 	}

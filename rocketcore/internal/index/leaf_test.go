@@ -11,7 +11,8 @@ func TestSearchFromAnyGuess(t *testing.T) {
 			for guess := range n + 1 {
 				looks := 0
 				got := searchFrom(n, guess, func(i int) bool {
-					if looks++; i < 0 || i >= n {
+					looks++
+					if i < 0 || i >= n {
 						t.Fatalf("a look at %d of %d", i, n)
 					}
 					return i >= want

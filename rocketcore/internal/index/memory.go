@@ -250,7 +250,8 @@ func (m *Memory) TimeOf(index uint64) (time int64, until uint64, ok bool, err er
 	if i == 0 {
 		return 0, 0, false, nil
 	}
-	if until = index + 1; i < len(m.moments) {
+	until = index + 1
+	if i < len(m.moments) {
 		until = m.moments[i].Index
 	}
 	return m.moments[i-1].Time, until, true, nil

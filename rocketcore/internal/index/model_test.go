@@ -177,7 +177,8 @@ func (l *model) checkWalk(t *testing.T, s *Set, q uint64, list []modelEntry) {
 				}
 				at++
 			}
-			if i += n; n < len(dst) {
+			i += n
+			if n < len(dst) {
 				return true, nil
 			}
 		}

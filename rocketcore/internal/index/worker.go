@@ -102,7 +102,8 @@ func (s *Set) once(n Name, job func() error) error {
 	s.mu.Lock()
 	for f := s.flying[n]; f != nil; f = s.flying[n] {
 		s.mu.Unlock()
-		if <-f.done; !f.removal {
+		<-f.done
+		if !f.removal {
 			return f.err
 		}
 		s.mu.Lock()

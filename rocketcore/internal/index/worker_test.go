@@ -19,7 +19,8 @@ func TestSegmentDroppedAfterRepair(t *testing.T) {
 	must.OK(t, s.Settle(t.Context()))
 	looks := 0
 	err = s.with(Name{0, 1}, func(f *file) error {
-		if looks++; looks == 2 {
+		looks++
+		if looks == 2 {
 			s.Drop(2, nil)
 		}
 		return f.corruptf(reasonMissing)

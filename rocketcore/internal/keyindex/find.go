@@ -86,7 +86,8 @@ func (x *Index) Find(ctx context.Context, g *raftlog.SegmentInfo, s *Search) (mo
 func (x *Index) of(sequence uint64) (t *table, until uint64, filed bool, broken error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if t = x.tables[sequence]; t != nil {
+	t = x.tables[sequence]
+	if t != nil {
 		until, broken = t.until, t.broken
 	}
 	return t, until, x.filed[sequence], broken

@@ -34,7 +34,8 @@ func NewFeed() Feed { return Feed{some: notify.NewSignal(), much: notify.NewSign
 // Stored reports that an entry with batches was applied. bytes is 0 if none of them has keys.
 func (f *Feed) Stored(bytes int) {
 	f.some.Notify()
-	if f.waiting += bytes; f.waiting >= muchBytes {
+	f.waiting += bytes
+	if f.waiting >= muchBytes {
 		f.waiting = 0
 		f.much.Notify()
 	}

@@ -206,7 +206,8 @@ func (r *Reclaimer) sparseSegments(next uint64) (*unit, error) {
 		if err != nil {
 			return nil, err
 		}
-		if all.add(&u); u.longLived {
+		all.add(&u)
+		if u.longLived {
 			lasting += u.live
 		}
 		if all.live > packBytes && len(all.segments) > 1 {
@@ -290,7 +291,8 @@ func (r *Reclaimer) estimate(g *raftlog.SegmentInfo) (liveEstimate, error) {
 	}
 	sum := int64(0)
 	for _, until := range slices.Sorted(maps.Keys(kept)) {
-		if sum += kept[until]; sum*packShare > v.live {
+		sum += kept[until]
+		if sum*packShare > v.live {
 			v.until = until
 			break
 		}

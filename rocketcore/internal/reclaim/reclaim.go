@@ -59,7 +59,8 @@ type Feed struct {
 
 // Freed reports that bytes of batches are no longer needed, and whether a whole segment may be free.
 func (f *Feed) Freed(bytes int64, segment bool) {
-	if f.freed += bytes; segment {
+	f.freed += bytes
+	if segment {
 		f.Wanted.Notify()
 	}
 }
@@ -260,7 +261,8 @@ func (r *Reclaimer) forget() error {
 	packed := map[uint64]bool{}
 	first := segments[0].Sequence
 	for _, g := range segments {
-		if first = g.Sequence; !g.Packed {
+		first = g.Sequence
+		if !g.Packed {
 			break
 		}
 		packed[g.Sequence] = true

@@ -64,11 +64,13 @@ func (r *Reclaimer) Squeeze(ctx context.Context) (more bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if all.add(&u); i == 0 || all.live <= budget {
+		all.add(&u)
+		if i == 0 || all.live <= budget {
 			affordable = i + 1
 		}
 		cost := r.estimates[g.Sequence].batches * raftlog.PackOverhead
-		if overhead += cost; u.bytes-u.live-cost > u.live/share && pays(&all, all.bytes-all.live-overhead) {
+		overhead += cost
+		if u.bytes-u.live-cost > u.live/share && pays(&all, all.bytes-all.live-overhead) {
 			worth = i + 1
 		}
 	}

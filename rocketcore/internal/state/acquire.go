@@ -211,7 +211,8 @@ func (c *Acquire) acquireAgain(s *applyContext, q *LeasedQueue, a *Acquired) {
 		}
 		count := l.Count
 		if l.Free(s.time) {
-			if count++; count > c.MaxDeliveries {
+			count++
+			if count > c.MaxDeliveries {
 				return
 			}
 			if s.faults.DropLapsed {

@@ -140,7 +140,8 @@ func (a *Append) decode(head, body []byte) error {
 		return ErrUndecodable
 	}
 	if flags&flagOrigin != 0 {
-		if a.Origin, a.Attributes = cutOrigin(a.Attributes); a.Origin == nil {
+		a.Origin, a.Attributes = cutOrigin(a.Attributes)
+		if a.Origin == nil {
 			return ErrUndecodable
 		}
 	}

@@ -22,7 +22,8 @@ func (c *CheckPrepared) fields(f *fields.Codec) {
 func (c *CheckPrepared) apply(s *applyContext) any {
 	counts := make([]int, len(c.Positions))
 	for i, at := range c.Positions {
-		if counts[i] = s.Prepared.check(at, s.time); counts[i] > 0 {
+		counts[i] = s.Prepared.check(at, s.time)
+		if counts[i] > 0 {
 			s.mix(uint64(at), uint64(counts[i]))
 			s.effects.Checks++
 		}

@@ -111,7 +111,8 @@ type single struct {
 
 func (r *single) kind() byte { return r.name }
 func (r *single) freeze() {
-	if r.frozen = nil; r.exists() {
+	r.frozen = nil
+	if r.exists() {
 		r.frozen = fields.Encode(nil, r.fields)
 	}
 }

@@ -66,7 +66,8 @@ func describeBatch(b message.Batch, records bool) Description {
 		{"producer-epoch", b.ProducerEpoch()}, {"base-sequence", b.BaseSequence()}, {"count", b.Count()},
 	}}
 	problem := Corruption(b, b.Count())
-	if d.add("crc-ok", problem == ""); problem != "" {
+	d.add("crc-ok", problem == "")
+	if problem != "" {
 		d.add("problem", problem)
 		return d
 	}

@@ -75,7 +75,8 @@ func hiddenFields(f *fields.Codec, queues *[]QueueID, batches *[]HiddenBatch) {
 func (r *entryReader) deliver(queues []QueueID, batches []HiddenBatch) error {
 	next := r.next
 	for i := range batches {
-		if next += int(batches[i].Count); next-1 > message.MaxOrdinal {
+		next += int(batches[i].Count)
+		if next-1 > message.MaxOrdinal {
 			return ErrBusy
 		}
 	}

@@ -58,7 +58,8 @@ func (c *InstallState) fields(f *fields.Codec) {
 	fields.Int64(f, &c.Attempt)
 	fields.List(f, &c.Producers, 8+4, func(p *MovedProducer) {
 		fields.Int64(f, &p.ID)
-		if f.Bytes(&p.State); f.Decoding() {
+		f.Bytes(&p.State)
+		if f.Decoding() {
 			_, err := p.decode()
 			f.Require(err == nil)
 		}
@@ -118,7 +119,8 @@ func (c *InstallState) apply(s *applyContext) any {
 func (s *applyContext) installProducer(queue uint64, moved *MovedProducer, at message.Position) error {
 	t, k := &s.Producers, ProducerKey{Queue: queue, ID: moved.ID}
 	p, _ := moved.decode() // validated with the command
-	if p.at = uint64(at); p.ended != 0 {
+	p.at = uint64(at)
+	if p.ended != 0 {
 		p.ended = at.Index() // entries of the source's log mean nothing here
 	}
 	if r := t.row(k); r != nil {
@@ -173,7 +175,8 @@ type exporter struct {
 
 // grow accounts for an item that was added to the current command, and reports whether that command is complete.
 func (e *exporter) grow(bytes int) (flushed bool) {
-	if e.bytes += bytes; e.bytes < exportBytes {
+	e.bytes += bytes
+	if e.bytes < exportBytes {
 		return false
 	}
 	e.flush()
@@ -226,7 +229,8 @@ func (e *exporter) group(name string, q *LeasedQueue, leases *Leases) {
 	begin()
 	for offset, l := range leases.Of(q) {
 		g := &e.current.Groups[len(e.current.Groups)-1]
-		if g.Leases = append(g.Leases, MovedLease{offset, *l}); e.grow(8 + leaseForm) {
+		g.Leases = append(g.Leases, MovedLease{offset, *l})
+		if e.grow(8 + leaseForm) {
 			begin()
 		}
 	}

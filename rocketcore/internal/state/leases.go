@@ -231,7 +231,8 @@ func (t *Leases) FreeAgain(q *LeasedQueue, now int64, limit int) []message.Offse
 	h := dueHeap{t, q}
 	for next := []int{0}; len(next) > 0 && len(free) < limit; {
 		i := next[0]
-		if next = next[1:]; i < len(q.due) && h.lease(i).Free(now) {
+		next = next[1:]
+		if i < len(q.due) && h.lease(i).Free(now) {
 			free = append(free, t.at(q.due[i]).key.Offset)
 			next = append(next, 2*i+1, 2*i+2)
 		}

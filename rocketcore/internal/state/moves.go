@@ -116,7 +116,8 @@ func (t *Moves) set(k message.Queue, to QueueMove) {
 	default:
 		*m = to
 	}
-	if delete(t.active, k); to.Phase != NotMoving && to.Phase != Departed {
+	delete(t.active, k)
+	if to.Phase != NotMoving && to.Phase != Departed {
 		t.active[k] = to
 	}
 }

@@ -169,7 +169,8 @@ func (t *Offsets) delete(k OffsetKey) bool {
 		return false
 	}
 	g := t.groups[k.Group]
-	if t.unlink(&g.chain, r); g.chain == (chain{}) {
+	t.unlink(&g.chain, r)
+	if g.chain == (chain{}) {
 		delete(t.groups, k.Group)
 	}
 	return t.remove(k)

@@ -91,7 +91,8 @@ func (m *preparedRow) fields(f *fields.Codec) {
 	if m.waits != nil {
 		form = formWaits
 	}
-	if fields.Int8(f, &form); form != formWaits {
+	fields.Int8(f, &form)
+	if form != formWaits {
 		fields.Int64(f, &m.sequence)
 		fields.Int8(f, &m.outcome)
 		f.Require(form == formDecided && m.outcome.known())

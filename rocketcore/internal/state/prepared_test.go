@@ -113,7 +113,8 @@ func TestQueueDeletionRemovesPreparedMessages(t *testing.T) {
 	other.Queue = 4
 	table.prepare(at(1), messageOf("g"), 10)
 	table.prepare(at(2), other, 10)
-	if table.deleteQueues(map[uint64]bool{3: true}); table.Len() != 1 {
+	table.deleteQueues(map[uint64]bool{3: true})
+	if table.Len() != 1 {
 		t.Errorf("%d wait", table.Len())
 	}
 	if table.decide(at(1), OutcomeCommit) || table.Outcome(at(1)) != Undecided {

@@ -111,13 +111,15 @@ func (b *Batch) Entry(time int64) index.Entry {
 	e := index.Entry{Count: b.Count, Index: b.At.Index(), Ordinal: b.At.Ordinal()}
 	if d := b.Delivers; d != nil {
 		e.Size, e.Tag, e.HasTag, e.Refers = int(d.Size), d.Tag, d.HasTag, true
-		if e.MaxTime = d.Due; d.Due == PreparedDue { // use the due time or the commit time
+		e.MaxTime = d.Due
+		if d.Due == PreparedDue { // use the due time or the commit time
 			e.MaxTime = time
 		}
 		return e
 	}
 	e.Offset, e.Size = b.Location.Offset, int(b.Location.Length)
-	if e.MaxTime = b.Append.Batch.MaxTimestamp(); b.Append.LogAppendTime {
+	e.MaxTime = b.Append.Batch.MaxTimestamp()
+	if b.Append.LogAppendTime {
 		e.MaxTime = time
 	}
 	if b.Append.HasTag {

@@ -55,9 +55,12 @@ func (c *Recall) apply(s *applyContext) any {
 		row := s.Queues.row(to.Key)
 		if row == nil || row.value.ID != to.ID {
 			out[i] = RecallTooLate
-		} else if out[i] = s.Scheduled.recall(t.Key()); out[i] == Recalled {
-			s.mix(uint64(t.Due), t.At)
-			s.RecentRecalls.add(RecentRecall{s.entry, to.ID, t.Due})
+		} else {
+			out[i] = s.Scheduled.recall(t.Key())
+			if out[i] == Recalled {
+				s.mix(uint64(t.Due), t.At)
+				s.RecentRecalls.add(RecentRecall{s.entry, to.ID, t.Due})
+			}
 		}
 		switch {
 		case c.Deliver:

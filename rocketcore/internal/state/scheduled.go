@@ -47,7 +47,8 @@ func (t *Scheduled) hasMeta() bool { return t.used }
 func (t *Scheduled) metaFields(f *fields.Codec) {
 	b := binary.BigEndian.AppendUint64(pairKey(nil, t.floor.Due, t.floor.At), uint64(t.waiting))
 	f.Version(scheduledVersion)
-	if f.Raw(b); f.Decoding() {
+	f.Raw(b)
+	if f.Decoding() {
 		t.used, t.waiting = true, int64(binary.BigEndian.Uint64(b[16:]))
 		_ = parsePairKey(b[:16], &t.floor.Due, &t.floor.At) // the length is right
 	}

@@ -107,8 +107,11 @@ func (t *table[K, V]) insert(k K, v V) *row[K, V] {
 	rowID := t.used
 	if n := len(t.free); n > 0 {
 		rowID, t.free = t.free[n-1], t.free[:n-1]
-	} else if t.used++; int(rowID) == len(t.slabs)*slabRows {
-		t.slabs = append(t.slabs, make([]row[K, V], slabRows))
+	} else {
+		t.used++
+		if int(rowID) == len(t.slabs)*slabRows {
+			t.slabs = append(t.slabs, make([]row[K, V], slabRows))
+		}
 	}
 	t.rowIDs[k] = rowID
 	r := t.at(rowID)

@@ -59,7 +59,8 @@ func TestCheckpointIsPointInTime(t *testing.T) {
 				t.Fatal(err)
 			}
 			publish := r.IntN(3) > 0
-			if table.release(publish); !publish {
+			table.release(publish)
+			if !publish {
 				continue
 			}
 			for k, v := range written {

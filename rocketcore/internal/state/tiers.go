@@ -190,7 +190,8 @@ func (t *Tiers) forget(object string) {
 
 // evict records that the log no longer holds a part of a queue.
 func (t *Tiers) evict(q *Queue, e Eviction) {
-	if q.Evicted = e; t.evictions.get(q.ID) == nil {
+	q.Evicted = e
+	if t.evictions.get(q.ID) == nil {
 		t.evictions.add(q.ID, e)
 	} else {
 		*t.evictions.change(q.ID) = e
@@ -208,7 +209,8 @@ func (t *Tiers) drop(q *Queue, below message.Offset) {
 		t.remove(rangeKey{q.ID, r.From})
 		t.forget(r.Object)
 	}
-	if t.remote[q.ID] = (&Remote{old.Key, rest}); len(rest) == 0 {
+	t.remote[q.ID] = (&Remote{old.Key, rest})
+	if len(rest) == 0 {
 		delete(t.remote, q.ID)
 		t.evictions.remove(q.ID)
 		q.Evicted = Eviction{}

@@ -102,7 +102,8 @@ func (t *Producers) linkOpen(r *producerRow) {
 func (t *Producers) unlinkOpen(r *producerRow) {
 	t.opened--
 	c := t.open[r.key.Queue]
-	if t.unlink(&c, r); c.first == 0 {
+	t.unlink(&c, r)
+	if c.first == 0 {
 		delete(t.open, r.key.Queue)
 		return
 	}

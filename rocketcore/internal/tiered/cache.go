@@ -136,7 +136,8 @@ func (c *Cache) get(ctx context.Context, p part, loaded notify.Signal) (any, err
 		case <-loaded:
 		case <-ctx.Done():
 		}
-		if idle.Resume(); ctx.Err() != nil {
+		idle.Resume()
+		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
 	}

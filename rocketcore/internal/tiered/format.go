@@ -186,7 +186,8 @@ func (b *Batch) read(r *fields.Reader) {
 		copy(b.OriginalQueue.Topic[:], r.Bytes(16))
 		b.OriginalQueue.Number = int32(r.U32())
 	}
-	if b.Mirrored = flags&isMirrored != 0; b.Mirrored {
+	b.Mirrored = flags&isMirrored != 0
+	if b.Mirrored {
 		b.Epoch = int32(r.U32())
 	}
 	if attributes > 0 {

@@ -107,7 +107,8 @@ func (c *Cache) ReadAhead(ranges []*Range, blocks []Block, i int, below message.
 	}()
 	for left, next := window, i+1; left > 0; left-- {
 		if next >= len(blocks) {
-			if ranges = ranges[1:]; !run.start() || len(ranges) == 0 || ranges[0].From >= below {
+			ranges = ranges[1:]
+			if !run.start() || len(ranges) == 0 || ranges[0].From >= below {
 				return
 			}
 			table := tablePart(ranges[0])
@@ -115,7 +116,8 @@ func (c *Cache) ReadAhead(ranges []*Range, blocks []Block, i int, below message.
 				return
 			}
 			next = 0
-			if blocks, _ = c.entries[table.key].value.([]Block); blocks == nil { // still loading
+			blocks, _ = c.entries[table.key].value.([]Block)
+			if blocks == nil { // still loading
 				continue
 			}
 		}

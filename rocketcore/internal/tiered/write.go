@@ -84,7 +84,8 @@ func (w *Writer) Add(b *Batch, keyless bool) {
 		k.Tags = append(k.Tags, b.Tag)
 		w.mixed = !b.HasTag || len(k.Tags) > maxTags
 	}
-	if w.addPositions(b.Position, b.Count); b.Origin != 0 {
+	w.addPositions(b.Position, b.Count)
+	if b.Origin != 0 {
 		k.Lowest = min(k.Lowest, b.Origin)
 		w.addPositions(b.Origin, b.Count)
 	}

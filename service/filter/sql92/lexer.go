@@ -61,7 +61,8 @@ func (p *parser) fail(at int, format string, args ...any) {
 
 // advance reads the next token.
 func (p *parser) advance() {
-	if p.skip(); p.err != nil {
+	p.skip()
+	if p.err != nil {
 		return
 	}
 	at, rest, before := p.rest, p.text[p.rest:], p.token.kind
@@ -159,7 +160,8 @@ func (p *parser) takeQuoted(kind, rest string) {
 	var text strings.Builder
 	for i := 1; i < len(rest); i++ {
 		if rest[i] == rest[0] {
-			if i++; i == len(rest) || rest[i] != rest[0] {
+			i++
+			if i == len(rest) || rest[i] != rest[0] {
 				p.token.kind, p.token.text = kind, text.String()
 				p.rest += i
 				return

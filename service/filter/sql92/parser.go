@@ -279,7 +279,8 @@ func (p *parser) in(of operand, not bool) node {
 }
 
 func (p *parser) unary() operand {
-	if p.depth++; p.depth > maxDepth {
+	p.depth++
+	if p.depth > maxDepth {
 		p.fail(p.token.at, "parentheses, signs and NOTs can be nested at most %d deep", maxDepth)
 	}
 	defer func() { p.depth-- }()

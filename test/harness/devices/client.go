@@ -77,7 +77,8 @@ var errSilent = errors.New("the node is silent")
 func (c *client) connect(ctx context.Context, silence time.Duration) (progressed bool, err error) {
 	dialing, cancel := context.WithTimeout(ctx, silence)
 	conn, err := c.dial(dialing)
-	if cancel(); err != nil {
+	cancel()
+	if err != nil {
 		return false, err
 	}
 	packets := make(chan mqtt.Packet)
@@ -221,11 +222,13 @@ func (c *client) resume(p *mqtt.ConnAck) (out []mqtt.Packet, err error) {
 	case c.connected && !p.SessionPresent:
 		return nil, violation{errors.New("the session was lost")}
 	}
-	if c.connected = true; c.filter != "" && !c.subscribed {
+	c.connected = true
+	if c.filter != "" && !c.subscribed {
 		out = append(out, &mqtt.Subscribe{ID: 1, Subscriptions: []mqtt.Subscription{{Filter: c.filter, QoS: c.qos}}})
 	}
 	for _, o := range c.outbound {
-		if o.Dup = true; o.released {
+		o.Dup = true
+		if o.released {
 			out = append(out, &mqtt.Ack{Kind: mqtt.TypePubRel, ID: o.ID})
 		} else {
 			out = append(out, &o.Publish)

@@ -80,7 +80,8 @@ func Start(ctx context.Context, config Config) *Workload {
 	}
 	for number, c := range clients {
 		c.workload, c.inbound, c.dial = w, map[uint16]bool{}, w.Dialer(number)
-		if c.version = []mqtt.Version{mqtt.V311, mqtt.V5}[number%2]; c.filter != "" {
+		c.version = []mqtt.Version{mqtt.V311, mqtt.V5}[number%2]
+		if c.filter != "" {
 			w.unsubscribed[c.id] = true
 		}
 	}
@@ -228,7 +229,8 @@ func (w *Workload) Finish(
 	err := w.await(ctx, func() string {
 		messages, duplicates := 0, 0
 		for topic, sent := range w.sent {
-			if messages += sent; w.acked[topic] < sent {
+			messages += sent
+			if w.acked[topic] < sent {
 				return fmt.Sprintf("%d of %d messages of %s are acknowledged", w.acked[topic], sent, topic)
 			}
 			for name, r := range w.readers {

@@ -15,7 +15,8 @@ func script(text string) Source {
 	var log strings.Builder
 	at := 0
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			at++
 			fmt.Fprintln(&log, at, line)
 		}

@@ -178,7 +178,8 @@ func parse(line string) (e Event, err error) {
 		switch field {
 		case 'r':
 			record, wrong := ParseRecord(next())
-			if e.Record = record; err == nil {
+			e.Record = record
+			if err == nil {
 				err = wrong
 			}
 		case 'd':

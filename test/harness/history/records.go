@@ -65,7 +65,8 @@ func (j *recordChecker) take(r *record, f *fact) {
 	case wasWithdrawn:
 		r.withdrawn = true
 	case wasFound:
-		if r.found++; len(r.locations) < maxLocations {
+		r.found++
+		if len(r.locations) < maxLocations {
 			r.locations = append(r.locations, location{f.queue, f.offset})
 		}
 		j.onTime(r, f)

@@ -79,7 +79,8 @@ type Report struct {
 }
 
 func (r *Report) addViolation(rule Rule, at int64, format string, args ...any) {
-	if r.Counts[rule.Name]++; r.Counts[rule.Name] <= maxExamples {
+	r.Counts[rule.Name]++
+	if r.Counts[rule.Name] <= maxExamples {
 		r.Violations = append(r.Violations, Violation{rule.Name, at, fmt.Sprintf(format, args...)})
 	}
 }

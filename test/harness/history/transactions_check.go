@@ -11,7 +11,8 @@ func (t *transactions) found(x *transaction, id recordID, queue name, e *Event) 
 	log := t.log(queue)
 	log.found = append(log.found, e.Offset)
 	r := &x.records[id.number-1]
-	if r.times++; r.times == 1 {
+	r.times++
+	if r.times == 1 {
 		r.found = location{queue, e.Offset}
 	} else {
 		t.report.addViolation(ruleRepeated, e.Time, "%v is there %d times, at %s and %v offset %d", e.Record, r.times,

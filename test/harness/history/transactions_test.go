@@ -99,7 +99,8 @@ func TestTransactions(t *testing.T) {
 	report, err := Check(Options{}, script(sent+"a try a.1 abort\na done a.1 abort\nb try b.1 commit"))
 	must.OK(t, err)
 	var said strings.Builder
-	if must.OK(t, report.Print(&said)); !strings.Contains(said.String(),
+	must.OK(t, report.Print(&said))
+	if !strings.Contains(said.String(),
 		"2 transactions: 0 committed, 1 aborted, 1 without a response") {
 		t.Errorf("the report says %s", &said)
 	}

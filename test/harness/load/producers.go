@@ -168,7 +168,8 @@ func (w *Workload) produceSarama(name, topic string, idempotent bool) error {
 	config.Producer.Partitioner = sarama.NewRoundRobinPartitioner
 	config.Producer.Retry.Backoff = backoff
 	promises := ""
-	if config.Producer.Idempotent = idempotent; idempotent {
+	config.Producer.Idempotent = idempotent
+	if idempotent {
 		promises = history.Once + "," + history.Ordered
 		config.Net.MaxOpenRequests = 1
 		config.Producer.Retry.Max = 5000

@@ -20,7 +20,8 @@ func body(r history.Record, maxBytes int) []byte {
 		state ^= state << 13 // xorshift
 		state ^= state >> 7
 		state ^= state << 17
-		if b = binary.LittleEndian.AppendUint64(b, state); len(b) >= size {
+		b = binary.LittleEndian.AppendUint64(b, state)
+		if len(b) >= size {
 			b = b[:size]
 		}
 	}

@@ -59,7 +59,8 @@ func (c *rocketCommitter) once(ctx context.Context, conn *client.Client) error {
 	switch {
 	case err == nil:
 		fields := response.Reader()
-		if reported = fields.Int64("offset"); fields.Err() != nil {
+		reported = fields.Int64("offset")
+		if fields.Err() != nil {
 			return fields.Err()
 		}
 	case !errors.As(err, &rejected) || rejected.Code != remoting.QueryNotFound:

@@ -176,7 +176,8 @@ func (w *Workload) sendPrepared(p rocketmq.TransactionProducer, s *sender) {
 	ctx, cancel := context.WithTimeout(context.Background(), rocketTimeout)
 	defer cancel()
 	if _, err := p.SendMessageInTransaction(ctx, m); err != nil {
-		if s.broken.Store(true); !isWithdrawn(record) {
+		s.broken.Store(true)
+		if !isWithdrawn(record) {
 			s.failed(record, err)
 		}
 	}

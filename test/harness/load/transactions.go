@@ -144,7 +144,8 @@ func (t *transactor) finish() bool {
 		defer c.Close()
 		err = t.takeOver(c)
 	}
-	if t.note(err); err == nil {
+	t.note(err)
+	if err == nil {
 		t.wake()
 	}
 	return err == nil

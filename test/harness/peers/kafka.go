@@ -109,7 +109,8 @@ func startKafkas(
 				controllers[i], filepath.Join(home, "data"), count)
 			expand := strings.NewReplacer("{broker}", brokers[i], "{controller}", controllers[i], "{second}", second[i])
 			properties = append(properties, expand.Replace(strings.Join(settings, "\n"))...)
-			if errs[i] = errors.Join(os.MkdirAll(home, 0o755), os.WriteFile(conf, properties, 0o644)); errs[i] != nil {
+			errs[i] = errors.Join(os.MkdirAll(home, 0o755), os.WriteFile(conf, properties, 0o644))
+			if errs[i] != nil {
 				return
 			}
 			format := slices.Concat(flags, []string{

@@ -59,7 +59,8 @@ func Run(ctx context.Context, args []string) error {
 	counts, differences := tally{}, 0
 	for i, p := range pairs {
 		if err := counts.compare(p, answers[i]); err != nil {
-			if differences++; differences <= 10 {
+			differences++
+			if differences <= 10 {
 				fmt.Printf("seed %d: %v\n  old: %s\n  new: %s\n", *seed+uint64(i), err, p.Old, p.New)
 			}
 		}

@@ -255,7 +255,8 @@ func (s settings) fileLoop(send fileSender, cold bool) (rate loopStats, err erro
 	}
 	step := int64(-1)
 	return s.socketLoop(func(out net.Conn) error {
-		if step++; cold && step%steps == 0 {
+		step++
+		if cold && step%steps == 0 {
 			if err := node.DropCaches(f.Name()); err != nil {
 				return err
 			}

@@ -218,7 +218,8 @@ func (t *compactedTopic) check(ctx context.Context) (records int64, err error) {
 			switch {
 			case string(r.Key) == markKey:
 				ended = r.Offset == t.closed
-				if marks++; marks > 2 {
+				marks++
+				if marks > 2 {
 					err = errors.New("old markers were not compacted")
 				}
 			case len(r.Value) != t.value:

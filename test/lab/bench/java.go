@@ -105,7 +105,8 @@ func (s settings) drive(ctx context.Context, servers []*server, p *program) (run
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", v.name, err)
 		}
-		if m.log(p.name, v); turn >= 0 {
+		m.log(p.name, v)
+		if turn >= 0 {
 			runs[i] = append(runs[i], m)
 		}
 	}
@@ -167,7 +168,8 @@ func (p *program) run(ctx context.Context, v *server, args []string) (measured, 
 		if found == nil {
 			continue
 		}
-		if at++; at < p.line-1 {
+		at++
+		if at < p.line-1 {
 			continue
 		}
 		var now [2]time.Duration

@@ -252,7 +252,8 @@ func (s settings) benchMQTT(ctx context.Context, v *server, args []string) (meas
 		for last := false; ; {
 			cpu, err := v.cpu()
 			rss, failed := v.resident()
-			if samples = append(samples, usage{time.Now(), cpu, rss}); last || err != nil || failed != nil {
+			samples = append(samples, usage{time.Now(), cpu, rss})
+			if last || err != nil || failed != nil {
 				return errors.Join(err, failed)
 			}
 			select {

@@ -187,7 +187,8 @@ const (
 // warmUp runs a load on a JVM until its rate stops rising, which can take over a minute. Other servers get one run. The
 // records are small, because all of them stay on disk until the end.
 func (s settings) warmUp(ctx context.Context, v *server, args []string) error {
-	if args = timed(args, warmingTurn); args[0] == "produce" || args[0] == "transactions" {
+	args = timed(args, warmingTurn)
+	if args[0] == "produce" || args[0] == "transactions" {
 		args = append(args, "--topic", "warm-up", "--size", "100")
 	}
 	best, since := 0.0, 0
@@ -196,7 +197,8 @@ func (s settings) warmUp(ctx context.Context, v *server, args []string) error {
 		if err != nil {
 			return err
 		}
-		if since++; m.PerSecond > steady*best {
+		since++
+		if m.PerSecond > steady*best {
 			best, since = m.PerSecond, 0
 		}
 		m.log("warming up", v)

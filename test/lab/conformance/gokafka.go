@@ -180,7 +180,8 @@ func (c *saramaReader) take(m *sarama.ConsumerMessage) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.records = append(c.records, r); len(c.records) == c.want {
+	c.records = append(c.records, r)
+	if len(c.records) == c.want {
 		c.enough()
 	}
 }

@@ -136,7 +136,8 @@ func runAdminCommands(
 			fmt.Printf("%-7s %v\n", vars["name"], err)
 		}
 	}
-	if slices.Sort(played); !slices.Equal(played, slices.Sorted(strings.FieldsSeq(known))) {
+	slices.Sort(played)
+	if !slices.Equal(played, slices.Sorted(strings.FieldsSeq(known))) {
 		return nil, fmt.Errorf("the tested commands differ from mqadmin's command list: %v", strings.Fields(known))
 	}
 	return results, ctx.Err()

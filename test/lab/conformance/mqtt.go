@@ -107,7 +107,8 @@ func (d *mqttDriver) wildcards() {
 		{"allow", false}, {"all/a b/温度", true},
 	} {
 		m := d.mqttMessage(c.levels, "x", 1)
-		if d.publish("publisher", m); c.matches {
+		d.publish("publisher", m)
+		if c.matches {
 			want = append(want, m)
 		}
 	}

@@ -166,11 +166,13 @@ func general(path string) string {
 	for _, c := range path {
 		switch {
 		case c == '[':
-			if depth++; depth == 1 {
+			depth++
+			if depth == 1 {
 				b.WriteRune(c)
 			}
 		case c == ']':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				b.WriteRune(c)
 			}
 		case depth == 0:

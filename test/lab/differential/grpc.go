@@ -174,7 +174,8 @@ func (f flat) addValue(path string, field protoreflect.FieldDescriptor, value pr
 	case kind == protoreflect.EnumKind && field.Enum().Values().ByNumber(value.Enum()) != nil:
 		f[path] = string(field.Enum().Values().ByNumber(value.Enum()).Name())
 	case kind == protoreflect.StringKind || kind == protoreflect.BytesKind:
-		if f[path] = fmt.Sprintf("%q", value.Interface()); len(f[path]) > longest {
+		f[path] = fmt.Sprintf("%q", value.Interface())
+		if len(f[path]) > longest {
 			f[path] = fmt.Sprintf("%s… (%d)", f[path][:longest], len(f[path]))
 		}
 	default:

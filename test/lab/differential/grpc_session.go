@@ -192,14 +192,16 @@ func (s *grpcSession) receive(request *v2.ReceiveMessageRequest) (first *v2.Mess
 			break
 		}
 		if r.GetMessage() != nil {
-			if count++; count > 1 {
+			count++
+			if count > 1 {
 				continue
 			}
 			first = r.GetMessage()
 		}
 		fields.addMessage("", r)
 	}
-	if fields["messages"] = fmt.Sprint(count); !errors.Is(err, io.EOF) {
+	fields["messages"] = fmt.Sprint(count)
+	if !errors.Is(err, io.EOF) {
 		fields[statusCode] = "gRPC " + status.Code(err).String()
 	}
 	s.responses = append(s.responses, grpcResponse{"ReceiveMessage", fields})

@@ -235,7 +235,8 @@ func deleteProbes() []probe {
 			req.TimeoutMillis, req.TopicNames = 5000, of(b, version)
 			for _, n := range req.TopicNames {
 				t := kmsg.NewDeleteTopicsRequestTopic()
-				if t.Topic = kmsg.StringPtr(n); ids {
+				t.Topic = kmsg.StringPtr(n)
+				if ids {
 					t.Topic, t.TopicID = nil, b.id(n)
 				}
 				req.Topics = append(req.Topics, t)

@@ -15,7 +15,8 @@ func coordinatorProbes() []probe {
 		return probe{name, func(_ *broker, version int16) kmsg.Request {
 			req := kmsg.NewPtrFindCoordinatorRequest()
 			req.CoordinatorType = kind
-			if req.CoordinatorKeys = keys; version < 4 && len(keys) > 0 {
+			req.CoordinatorKeys = keys
+			if version < 4 && len(keys) > 0 {
 				req.CoordinatorKey = keys[0]
 			}
 			return req

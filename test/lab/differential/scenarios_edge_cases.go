@@ -44,7 +44,8 @@ func regexSubscription(s *scenarioRun) {
 		if resp == nil || resp.ErrorCode != 0 {
 			return false
 		}
-		if req.MemberEpoch = resp.MemberEpoch; resp.Assignment != nil {
+		req.MemberEpoch = resp.MemberEpoch
+		if resp.Assignment != nil {
 			for _, t := range resp.Assignment.Topics {
 				req.Topics = append(req.Topics,
 					kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.TopicID, Partitions: t.Partitions})

@@ -139,7 +139,8 @@ func (sub subscription) read(c connection, queue int64) error {
 			}
 		}
 		fields := response.Reader()
-		if offset = fields.Int64("nextBeginOffset"); fields.Err() != nil {
+		offset = fields.Int64("nextBeginOffset")
+		if fields.Err() != nil {
 			return fields.Err()
 		}
 	}

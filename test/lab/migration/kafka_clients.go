@@ -149,7 +149,8 @@ func (l *lab) records(address, topic string, isolation kgo.IsolationLevel) (all 
 		fetches := k.PollFetches(ctx)
 		require(fetches.Err() == nil, "reading %s at %s up to %v: %v", topic, address, unread, fetches.Err())
 		for _, r := range fetches.Records() {
-			if all = append(all, r); r.Offset+1 >= unread[r.Partition] {
+			all = append(all, r)
+			if r.Offset+1 >= unread[r.Partition] {
 				delete(unread, r.Partition)
 			}
 		}

@@ -78,7 +78,8 @@ func Speed(ctx context.Context, args []string) error {
 			ours := l.measure("mirror", topic, records, l.node.PID())
 			l.discardNode()
 			must(kadm.NewClient(l.kafka(source)).DeleteTopic(l.ctx, topic))
-			if l.logf("%s partitions: %.1f times as fast", count, ours/theirs); lowest == 0 || ours/theirs < lowest {
+			l.logf("%s partitions: %.1f times as fast", count, ours/theirs)
+			if lowest == 0 || ours/theirs < lowest {
 				lowest = ours / theirs
 			}
 		}

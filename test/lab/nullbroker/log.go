@@ -156,7 +156,8 @@ func (l *Log) write(pieces []piece) error {
 	ring, buffers := int64(len(l.mapped)), make([][]byte, 0, len(pieces))
 	from := pieces[0].at
 	for i, p := range pieces {
-		if buffers = append(buffers, p.bytes); i+1 < len(pieces) && pieces[i+1].at/ring == from/ring {
+		buffers = append(buffers, p.bytes)
+		if i+1 < len(pieces) && pieces[i+1].at/ring == from/ring {
 			continue
 		}
 		if _, err := l.file.WriteVAt(buffers, from%ring); err != nil {
@@ -186,7 +187,8 @@ func (l *Log) read(q *queue, from int64, maxEntries int, bytes int64) ([][]byte,
 	}
 	found := slices.Grow([][]byte(nil), min(maxEntries, len(entries), 32))
 	for _, e := range entries {
-		if bytes -= e.size; e.at >= l.stored || len(found) == maxEntries || bytes < 0 && len(found) > 0 {
+		bytes -= e.size
+		if e.at >= l.stored || len(found) == maxEntries || bytes < 0 && len(found) > 0 {
 			break
 		}
 		found = append(found, l.mapped[e.at%ring:][:e.size])

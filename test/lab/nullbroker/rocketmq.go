@@ -164,10 +164,13 @@ func (f *rocketFront) read(h *remoting.PullHeader, response *remoting.Command) b
 		response.Body = t.repeat(h, count, response.Memory)
 	} else if found, err := f.log.read(&t.kept[q], h.Offset, int(count), math.MaxInt64); err != nil {
 		response.Code, response.Remark = int32(remoting.SystemError), err.Error()
-	} else if count = int64(len(found)); count == 0 {
-		return false
 	} else {
-		response.Body = joined(found, response.Memory)
+		count = int64(len(found))
+		if count == 0 {
+			return false
+		} else {
+			response.Body = joined(found, response.Memory)
+		}
 	}
 	response.IntField("suggestWhichBrokerId", 0).IntField("nextBeginOffset", h.Offset+count).IntField("minOffset", 0).
 		IntField("maxOffset", t.sent[q])

@@ -189,7 +189,8 @@ func reconnect(ctx context.Context, done *atomic.Int64, options ...kgo.Opt) erro
 	for ctx.Err() == nil {
 		short, cancel := context.WithTimeout(ctx, 3*time.Second)
 		err := consume(short, done, options...)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return err
 		}
 	}

@@ -32,7 +32,8 @@ func (r *reader) follow(page manual.Page, fresh bool) (err error) {
 			return err
 		}
 	}
-	if r.dir = r.clone; !fresh {
+	r.dir = r.clone
+	if !fresh {
 		if err := r.install(); err != nil {
 			return err
 		}
@@ -89,7 +90,8 @@ func (r *reader) paste(b manual.Block) error {
 		return r.program(b)
 	}
 	for line := range strings.Lines(strings.ReplaceAll(b.Text, "\\\n", " ")) {
-		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(line)
+		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 		if err := r.line(line); err != nil {
