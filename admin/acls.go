@@ -14,10 +14,13 @@ import (
 // ACLs lists the ACLs that match a filter.
 func (c *Client) ACLs(ctx context.Context, f controller.ACLFilter) ([]image.ACL, error) {
 	r := kmsg.NewPtrDescribeACLsRequest()
-	r.ResourceType, r.ResourcePatternType, r.ResourceName = kmsg.ACLResourceType(f.Type),
-		kmsg.ACLResourcePatternType(f.Match), f.Name
-	r.Principal, r.Host, r.Operation, r.PermissionType = f.Principal, f.Host, kmsg.ACLOperation(f.Operation),
-		kmsg.ACLPermissionType(f.Permission)
+	r.ResourceType = kmsg.ACLResourceType(f.Type)
+	r.ResourcePatternType = kmsg.ACLResourcePatternType(f.Match)
+	r.ResourceName = f.Name
+	r.Principal = f.Principal
+	r.Host = f.Host
+	r.Operation = kmsg.ACLOperation(f.Operation)
+	r.PermissionType = kmsg.ACLPermissionType(f.Permission)
 	response, err := r.RequestWith(ctx, c.kafka)
 	if err == nil {
 		err = responseCodeError(response.ErrorCode, response.ErrorMessage)
@@ -38,8 +41,9 @@ func (c *Client) ACLs(ctx context.Context, f controller.ACLFilter) ([]image.ACL,
 // topicNames returns all names of a topic. A node of an older release reports none, and applies ACLs to one name.
 func (c *Client) topicNames(ctx context.Context, name string) (authorizer.TopicNames, error) {
 	names, r := authorizer.TopicNames{Name: name}, kmsg.NewPtrDescribeACLsRequest()
-	r.ResourceType, r.ResourcePatternType, r.ResourceName = kmsg.ACLResourceTypeTopic,
-		kmsg.ACLResourcePatternTypeLiteral, &name
+	r.ResourceType = kmsg.ACLResourceTypeTopic
+	r.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
+	r.ResourceName = &name
 	r.Operation, r.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
 	if err := kafka.SetExtension(&r.UnknownTags, names); err != nil {
 		return names, err

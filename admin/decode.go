@@ -176,7 +176,8 @@ func (d *Decoder) decode(
 	s, err := d.schema(ctx, part, framed.Identifier)
 	if err == nil {
 		limit := min(d.limit, d.budget)
-		out.SchemaType, out.Message = string(s.Type()), s.MessageName(framed)
+		out.SchemaType = string(s.Type())
+		out.Message = s.MessageName(framed)
 		out.schema, out.framed = s, framed
 		if out.Data, err = s.Decode(framed, limit); errors.Is(err, schema.ErrTooLarge) {
 			d.budget -= limit

@@ -152,7 +152,11 @@ func (c *Client) addConsumers(ctx context.Context, d *GroupDescription) bool {
 	if err != nil || !ok || g.Err != nil {
 		return false
 	}
-	d.Kind, d.State, d.Protocol, d.Epoch, d.Assignor = "consumer", g.State, "consumer", g.Epoch, g.AssignorName
+	d.Kind = "consumer"
+	d.State = g.State
+	d.Protocol = "consumer"
+	d.Epoch = g.Epoch
+	d.Assignor = g.AssignorName
 	for _, from := range g.Members {
 		m := Member{
 			ID: from.MemberID, Client: from.ClientID, Host: from.ClientHost, Epoch: from.MemberEpoch,
@@ -184,7 +188,11 @@ func (c *Client) addShareMembers(ctx context.Context, d *GroupDescription) bool 
 	if err != nil || !ok || g.Err != nil {
 		return false
 	}
-	d.Kind, d.State, d.Protocol, d.Epoch, d.Assignor = shareGroup, g.GroupState, shareGroup, g.GroupEpoch, g.Assignor
+	d.Kind = shareGroup
+	d.State = g.GroupState
+	d.Protocol = shareGroup
+	d.Epoch = g.GroupEpoch
+	d.Assignor = g.Assignor
 	for _, from := range g.Members {
 		d.Members = append(d.Members, Member{
 			ID: from.MemberID, Client: from.ClientID, Host: from.ClientHost, Epoch: from.MemberEpoch,

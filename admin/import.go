@@ -147,7 +147,8 @@ func (f *jsonFields) record(value, timestamp string, now time.Time) message.Reco
 
 // bytes reads a key or a value, with the field that names its encoding.
 func (f *jsonFields) bytes(name string) []byte {
-	v, encoding := f.take(name), f.text(name+"Encoding")
+	v := f.take(name)
+	encoding := f.text(name + "Encoding")
 	switch {
 	case encoding != "" && encoding != recordview.Base64:
 		f.fail(f.object.Errorf(`"%sEncoding" is %.20q; use base64 or omit it`, name, encoding))
@@ -209,7 +210,8 @@ func (f *jsonFields) headers() (all []message.Header) {
 		for _, item := range v.Items {
 			item.Name = "headers[]"
 			pair := fieldsOf(&item)
-			key, value := pair.bytes("key"), pair.bytes("value")
+			key := pair.bytes("key")
+			value := pair.bytes("value")
 			f.fail(pair.finish("a header has a key and a value"))
 			if key == nil {
 				f.fail(item.Errorf("a header has no key"))

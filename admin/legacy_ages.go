@@ -71,7 +71,9 @@ func (c *Client) firstBatches(
 			r.Topics = append(r.Topics, kmsg.FetchRequestTopic{Topic: p.Topic, TopicID: topics[p.Topic].ID})
 		}
 		one := kmsg.NewFetchRequestTopicPartition()
-		one.Partition, one.FetchOffset, one.PartitionMaxBytes = p.Partition, p.from, ageBytes
+		one.Partition = p.Partition
+		one.FetchOffset = p.from
+		one.PartitionMaxBytes = ageBytes
 		t := &r.Topics[len(r.Topics)-1]
 		t.Partitions = append(t.Partitions, one)
 		requested[topicPartition{topics[p.Topic].ID, p.Partition}] = p

@@ -71,7 +71,8 @@ func (c *Client) progress(
 			if had, ok := committed.Lookup(topic, n); ok && had.At >= 0 {
 				p.Committed, p.Metadata = had.At, had.Metadata
 			}
-			start, end := offsetIn(starts, topic, n), offsetIn(ends, topic, n)
+			start := offsetIn(starts, topic, n)
+			end := offsetIn(ends, topic, n)
 			if start < 0 || end < 0 { // leaderless or deleted
 				if p.Committed >= 0 {
 					all, begins = append(all, p), append(begins, p.Committed)
@@ -83,7 +84,9 @@ func (c *Client) progress(
 				position = group.StartAtEndIfTrimmed
 			}
 			b := group.BacklogOf(position, message.Offset(start), message.Offset(end))
-			p.End, p.Lag, p.Skipped = end, b.Lag, b.Skipped
+			p.End = end
+			p.Lag = b.Lag
+			p.Skipped = b.Skipped
 			all, begins = append(all, p), append(begins, int64(b.Next))
 		}
 	}

@@ -92,7 +92,9 @@ func (p *Producer) Prepare(m *Outgoing) (client.Queue, *client.Outgoing, error) 
 		out.Properties = append(out.Properties, client.Property{Name: name, Value: value})
 	}
 	if m.Record != nil { // the broker restores the record from these properties
-		out.Body, out.FromKafka, key = m.Record.Value, true, string(m.Record.Key)
+		out.Body = m.Record.Value
+		out.FromKafka = true
+		key = string(m.Record.Key)
 		for _, property := range message.FromRecord(*m.Record, nil).Properties {
 			add(property.Name, property.Value)
 		}

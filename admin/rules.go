@@ -67,7 +67,9 @@ func (c *Client) Rules(ctx context.Context, user, about string) ([]Rule, error) 
 	var all []image.ACL
 	seen := map[image.ACL]bool{}
 	for _, p := range resources {
-		filter.Type, filter.Match, filter.Name = p.Type, image.MatchPattern, &p.Name
+		filter.Type = p.Type
+		filter.Match = image.MatchPattern
+		filter.Name = &p.Name
 		acls, err := c.ACLs(ctx, filter)
 		if err != nil {
 			return nil, withAuthorizerHint(err)
@@ -125,7 +127,9 @@ func (c *Client) RemoveRules(ctx context.Context, like Rule) ([]Rule, error) {
 		if err != nil {
 			return nil, err
 		}
-		filter.Type, filter.Match, filter.Name = p.Type, p.Match, &p.Name
+		filter.Type = p.Type
+		filter.Match = p.Match
+		filter.Name = &p.Name
 	}
 	removed := []image.ACL{}
 	for _, o := range operations {

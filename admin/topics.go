@@ -236,7 +236,9 @@ func (c *Client) addSizes(ctx context.Context, topics ...Topic) {
 			for _, t := range dir.Topics {
 				for _, reported := range t.Partitions {
 					if p := leaders[replica{t.Topic, reported.Partition, shard.Meta.NodeID}]; p != nil {
-						p.Bytes, p.Compaction, p.sized = reported.Size, kafka.CompactionIn(&reported.UnknownTags), true
+						p.Bytes = reported.Size
+						p.Compaction = kafka.CompactionIn(&reported.UnknownTags)
+						p.sized = true
 						p.Tiers = kafka.TiersIn(&reported.UnknownTags)
 						if p.Tiers != nil {
 							p.Bytes = p.Tiers.Bytes

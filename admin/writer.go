@@ -138,7 +138,9 @@ func (w *Writer) Add(in *Input) error {
 		return context.Canceled
 	}
 	p.index = w.added
-	w.added, w.bytes, w.pending = w.added+1, w.bytes+p.size, append(w.pending, p)
+	w.added = w.added + 1
+	w.bytes = w.bytes + p.size
+	w.pending = append(w.pending, p)
 	l := w.choose(in)
 	l.queued = append(l.queued, p)
 	if !l.sending {
@@ -203,7 +205,9 @@ func (w *Writer) fail(batch []*pendingInput, result *sendResult) {
 		close(w.failure)
 	}
 	if first := batch[0]; first.index < w.failedAt {
-		w.failedAt, w.written.Failed, w.err = first.index, first.Number, result.err
+		w.failedAt = first.index
+		w.written.Failed = first.Number
+		w.err = result.err
 	}
 	w.space.Broadcast()
 }

@@ -118,7 +118,8 @@ func (a *API) authorizeCluster(c route.Caller, o image.Operation) error {
 
 // ConsoleURL returns the URL of the web console, or "" if the node does not serve it.
 func (b *Broker) ConsoleURL() string {
-	d, access := b.listener(config.HTTP), b.now().APIAccess
+	d := b.listener(config.HTTP)
+	access := b.now().APIAccess
 	if d == nil || b.api == nil || !b.isBroker() || access == config.AccessOff {
 		return ""
 	}

@@ -27,7 +27,8 @@ func (a *API) Nodes(ctx context.Context, c route.Caller) ([]stats.NodeStats, err
 // Topics returns, by name, the statistics of the non-empty topics that a caller is authorized to describe, and the
 // nodes that did not respond.
 func (a *API) Topics(c route.Caller) (all map[string]stats.TopicStats, unreachable []int32) {
-	found, img := a.b.stats.Topics(), a.Image()
+	found := a.b.stats.Topics()
+	img := a.Image()
 	all = make(map[string]stats.TopicStats, len(found.Topics))
 	for _, t := range found.Topics {
 		if sum := all[t.Name]; a.CanDescribeTopic(c, img, t.Name) {
@@ -71,7 +72,8 @@ func (a *API) WithKey(ctx context.Context, topics []string, key string) []string
 // Groups returns the groups that a caller is authorized to describe, with their lag in the topics that the caller is
 // authorized to describe.
 func (a *API) Groups(c route.Caller) (all []stats.GroupStats, unreachable []int32) {
-	found, img := a.b.stats.Groups(), a.Image()
+	found := a.b.stats.Groups()
+	img := a.Image()
 	all = make([]stats.GroupStats, 0, len(found.Groups))
 	hidden := func(l stats.TopicLag) bool { return !a.CanDescribeTopic(c, img, l.Topic) }
 	for _, g := range found.Groups {
@@ -132,7 +134,9 @@ func (a *API) Disconnect(ctx context.Context, c route.Caller, node int32, addres
 func (a *API) Due(
 	ctx context.Context, c route.Caller, q stats.DueQuery,
 ) (sum stats.DueCounts, unreachable []int32, err error) {
-	img, guard, request := a.Image(), a.Service().Guard, stats.Request{Due: q}
+	img := a.Image()
+	guard := a.Service().Guard
+	request := stats.Request{Due: q}
 	operation := image.DescribeOp
 	if !guard.Allows(&c, access.OnCluster(image.DescribeOp)) {
 		operation = image.Read

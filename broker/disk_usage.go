@@ -67,7 +67,8 @@ func (s *shards) usage(ctx context.Context) (all []topicUsage) {
 			topics[image.UUID(u.Queue.Topic)] = sizes{sum.kept + u.Kept, sum.delayed + u.Delayed}
 		}
 	}
-	img, defaults := s.b.meta.Image(), s.b.now().TopicDefaults()
+	img := s.b.meta.Image()
+	defaults := s.b.now().TopicDefaults()
 	for id, sum := range topics {
 		topic, ok := img.TopicByID(id)
 		if !ok {

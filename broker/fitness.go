@@ -72,7 +72,9 @@ func (v *verdict) fail(p stats.Problem, measurement string) bool {
 		}
 	}
 	changed := p != v.problem
-	v.problem, v.measurement, v.passed = p, measurement, 0
+	v.problem = p
+	v.measurement = measurement
+	v.passed = 0
 	return changed
 }
 
@@ -113,7 +115,8 @@ func describeProblem(p stats.Problem, measurement string) string {
 
 // fitness returns the state that applies to the replicas in a directory.
 func (b *Broker) fitness(d *logDir) fitnessState {
-	disk, cluster := d.fitness.verdict.state(), b.contact.verdict.state()
+	disk := d.fitness.verdict.state()
+	cluster := b.contact.verdict.state()
 	switch {
 	case disk.persists, disk.unfit() && !cluster.unfit():
 		return disk

@@ -88,15 +88,21 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 // serviceOptions returns the options of the service layer.
 func serviceOptions(o *config.Options) env.Options {
 	r := env.DefaultOptions()
-	r.ClusterName, r.AutoCreate, r.DefaultQueues = o.ClusterName, !o.NoRocketMQAutoCreate, o.Queues
+	r.ClusterName = o.ClusterName
+	r.AutoCreate = !o.NoRocketMQAutoCreate
+	r.DefaultQueues = o.Queues
 	r.Topics, r.DefaultPartitions = o.TopicDefaults(), o.Partitions
 	r.NoClusterAlias, r.MoveBytesPerSecond = o.NoClusterAlias, o.MoveBytesPerSecond
 	r.NoAutoCreateGroups, r.TraceOn = o.NoRocketMQAutoGroups, !o.NoRocketMQTraces
-	r.TraceTopic, r.LockExpiry, r.PullMessages = !o.NoTraceTopic, o.LockExpiry, o.PullMessages
+	r.TraceTopic = !o.NoTraceTopic
+	r.LockExpiry = o.LockExpiry
+	r.PullMessages = o.PullMessages
 	r.DelayLevels, _ = o.ParseDelayLevels() // already validated
 	r.NoOrderRoutes, r.ColdReads = o.NoOrderRoutes, o.ColdReads
 	t := o.Transactions
-	r.TransactionTimeout, r.TransactionInterval, r.TransactionChecks = t.Timeout, t.Interval, t.Checks
+	r.TransactionTimeout = t.Timeout
+	r.TransactionInterval = t.Interval
+	r.TransactionChecks = t.Checks
 	r.RejectTransactions, r.MaxPopped = t.Reject, o.PopPending
 	r.Groups, r.KafkaTransactions = o.Groups, o.KafkaTransactions
 	return r
@@ -112,7 +118,8 @@ func (b *Broker) kafkaOptions() kafkacompat.Options {
 		Upgrades: b.meta,
 	}
 	k.FetchMemoryBytes, k.MaxFetchBytes = o.FetchLimits()
-	k.RequestBytes, k.SessionPartitions = o.KafkaRequestBytes(), o.SessionPartitions()
+	k.RequestBytes = o.KafkaRequestBytes()
+	k.SessionPartitions = o.SessionPartitions()
 	for _, l := range b.opts.Listeners {
 		if login, ok := k.Logins[l.Name]; ok {
 			login.Tokens = b.checker(b.opts.LoginsOf(l).Tokens)

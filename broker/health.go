@@ -35,7 +35,9 @@ func (h *health) setPhase(phase string) {
 func (h *health) setStopping() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.phase, h.progress, h.began = "stopping", nil, time.Now()
+	h.phase = "stopping"
+	h.progress = nil
+	h.began = time.Now()
 }
 
 // elapsed returns the duration of the startup or shutdown so far.
@@ -57,9 +59,13 @@ func (h *health) setRecovering(shard string, progress func() raftlog.Recovery) {
 // recoveryProgress describes the progress of a log's recovery and the estimated time left, or returns "" if there is
 // nothing to recover.
 func recoveryProgress(p raftlog.Recovery, took time.Duration) string {
-	done, all, description := p.Checked, p.Bytes, fmt.Sprintf("%.1f GiB checked", float64(p.Bytes)/(1<<30))
+	done := p.Checked
+	all := p.Bytes
+	description := fmt.Sprintf("%.1f GiB checked", float64(p.Bytes)/(1<<30))
 	if p.Entries > 0 {
-		done, all, description = p.Applied, p.Entries, fmt.Sprintf("%d entries applied", p.Entries)
+		done = p.Applied
+		all = p.Entries
+		description = fmt.Sprintf("%d entries applied", p.Entries)
 	}
 	if all == 0 {
 		return ""
@@ -82,7 +88,9 @@ func (h *health) fail(err error) {
 
 func (h *health) state() (phase string, failure error) {
 	h.mu.Lock()
-	phase, describe, failure := h.phase, h.progress, h.failure
+	phase = h.phase
+	describe := h.progress
+	failure = h.failure
 	h.mu.Unlock()
 	if describe != nil {
 		if progress := describe(); progress != "" {
@@ -156,7 +164,8 @@ func (h *health) serveReadyz(w http.ResponseWriter, r *http.Request) {
 		}
 		writeText(w, http.StatusServiceUnavailable, text)
 	default:
-		awaits, lacks := h.runCheck(&h.unready), h.runCheck(&h.degraded)
+		awaits := h.runCheck(&h.unready)
+		lacks := h.runCheck(&h.degraded)
 		switch {
 		case awaits != "" && (!r.URL.Query().Has(servesClients) || h.isUnusable()):
 			writeText(w, http.StatusServiceUnavailable, "not ready: "+awaits)

@@ -125,7 +125,8 @@ func newFollowers(shard *image.Shard, now time.Time) *followers {
 
 // behind returns the raft ids of the out-of-sync followers, in the order of the shard's replicas.
 func (f *followers) behind(shard *image.Shard, store *rocketcore.Store, now time.Time) []uint64 {
-	status, progress := store.Log().Status(), store.Log().Progress()
+	status := store.Log().Status()
+	progress := store.Log().Progress()
 	return f.evaluate(shard, status.Commit, func(id uint64) (raftlog.Index, bool) {
 		if raftlog.ReplicaID(id) == status.Replica {
 			return status.Commit, true

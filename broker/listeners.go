@@ -131,8 +131,9 @@ func (b *Broker) wireOptions(d *boundListener, ports map[wire.Protocol]int) wire
 	}
 	switch d.Protocol {
 	case config.Kafka:
-		o.Protocol, o.IdleTimeout, o.MaxFrameBytes = wire.Kafka, infiniteIfNegative(b.opts.KafkaIdle),
-			b.opts.RequestBytes
+		o.Protocol = wire.Kafka
+		o.IdleTimeout = infiniteIfNegative(b.opts.KafkaIdle)
+		o.MaxFrameBytes = b.opts.RequestBytes
 	case config.RocketMQ, config.NameServer:
 		o.IdleTimeout = infiniteIfNegative(b.opts.RocketMQIdle)
 		o = remoting.ListenerOptions(o)

@@ -243,7 +243,9 @@ func (l *logDirs) save() error {
 		return nil
 	}
 	id := l.b.meta.Identity()
-	l.manifest.Cluster, l.manifest.Node, l.manifest.Directory = id.ClusterID, id.NodeID, image.FormatUUID(id.Directory)
+	l.manifest.Cluster = id.ClusterID
+	l.manifest.Node = id.NodeID
+	l.manifest.Directory = image.FormatUUID(id.Directory)
 	for i, d := range l.all {
 		if d.offline() {
 			continue
@@ -339,7 +341,8 @@ func (l *logDirs) remove(id image.ShardID) error {
 func (l *logDirs) fullest() *diskWatch {
 	fullest := l.all[0].disk
 	for _, d := range l.all[1:] {
-		a, b := d.disk.monitor.State(), fullest.monitor.State()
+		a := d.disk.monitor.State()
+		b := fullest.monitor.State()
 		if !d.offline() && cmp.Or(cmp.Compare(a.Level, b.Level), cmp.Compare(a.UsedPercent, b.UsedPercent)) > 0 {
 			fullest = d.disk
 		}

@@ -243,7 +243,8 @@ func (b *Broker) shutdownLevel() slog.Level {
 
 // degradedReason describes what is unavailable although this node is running.
 func (b *Broker) degradedReason() string {
-	partitions, quorum := b.shards.outage.Load().String(), b.quorumProblem()
+	partitions := b.shards.outage.Load().String()
+	quorum := b.quorumProblem()
 	if partitions != "" && quorum != "" {
 		quorum = leaderlessQuorum // partitions already includes the remedy
 	}

@@ -80,7 +80,8 @@ func (r *remote) addNamed(ctx context.Context, set map[string]bool) error {
 func (r *remote) describeStore() *backups.Store {
 	store := &backups.Store{URL: r.b.opts.RemoteLocation()}
 	if r.bucket != nil {
-		store.Endpoint, store.Region = r.bucket.Endpoint(), r.bucket.Region()
+		store.Endpoint = r.bucket.Endpoint()
+		store.Region = r.bucket.Region()
 	} else if r.b.opts.Remote.Store == nil {
 		store.URL = absolutePath(store.URL)
 		relative, err := filepath.Rel(absolutePath(r.b.opts.DataDir), store.URL)

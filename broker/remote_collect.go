@@ -51,7 +51,8 @@ func (r *remote) collect(ctx context.Context, clock *rocketcore.Store) {
 		Store: r.store, Cluster: r, Histories: r.b.meta.Image().Histories(), Delay: r.b.opts.Remote.DeleteDelay,
 	}
 	for failures := 0; ; {
-		err, pause := r.sweep(ctx, c, time.UnixMilli(clock.Now())), c.Delay
+		err := r.sweep(ctx, c, time.UnixMilli(clock.Now()))
+		pause := c.Delay
 		failures++
 		if err == nil {
 			failures = 0
@@ -71,7 +72,9 @@ func (r *remote) collect(ctx context.Context, clock *rocketcore.Store) {
 }
 
 func (r *remote) sweep(ctx context.Context, c *tiering.Collector, now time.Time) error {
-	o, eraseDelay, claimFor := r.b.now().Remote, r.b.opts.EraseDelay, time.Duration(0)
+	o := r.b.now().Remote
+	eraseDelay := r.b.opts.EraseDelay
+	claimFor := time.Duration(0)
 	if controller.RewritesObjects(r.b.meta.Image()) {
 		claimFor = o.BackupRetention
 	}

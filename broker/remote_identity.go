@@ -34,7 +34,8 @@ type binding struct {
 func (r *remote) identity() string { return cmp.Or(r.b.meta.Image().Store(), r.history()) }
 
 func (r *remote) binding() binding {
-	img, o := r.b.meta.Image(), &r.b.now().Remote
+	img := r.b.meta.Image()
+	o := &r.b.now().Remote
 	b := binding{legacy: !controller.BindsStore(img), previous: img.Store(), readOnly: o.ReadOnly}
 	b.replace = !b.legacy && o.Replace != "" && o.Replace == cmp.Or(b.previous, r.history())
 	switch {

@@ -67,7 +67,8 @@ func (r *remote) damagedPartitions() []damagedPartition {
 type stoppedTopic struct{ topic, reason string }
 
 func (r *remote) stoppedTopics() (all []stoppedTopic) {
-	img, o := r.b.meta.Image(), r.b.now()
+	img := r.b.meta.Image()
+	o := r.b.now()
 	for topic := range img.Topics() {
 		tiering := topic.Tiering(o.Remote.LocalMs, o.Remote.LocalBytes)
 		if !tiering.Enabled || !r.b.isBroker() || len(all) == maxProblems {
@@ -118,7 +119,8 @@ func (r *remote) logProblems(ctx context.Context) {
 			continue
 		}
 		knownDamaged, knownStopped := damaged, stopped
-		damaged, stopped = r.damagedPartitions(), r.stoppedTopics()
+		damaged = r.damagedPartitions()
+		stopped = r.stoppedTopics()
 		for _, d := range damaged {
 			log := r.b.log.With("topic", d.topic, "partition", d.partition, "first", d.from, "last", d.to-1,
 				"object", d.object, "err", d.cause)

@@ -29,7 +29,9 @@ func (b *Broker) reconcileRestored(ctx context.Context) error {
 			var beyond []rocketcore.CommittedOffset
 			for _, p := range store.GroupOffsets(group) {
 				if end, known := b.endOf(p); known && p.Offset > end {
-					p.Offset, p.LeaderEpoch, p.Rewind = end, -1, true
+					p.Offset = end
+					p.LeaderEpoch = -1
+					p.Rewind = true
 					beyond = append(beyond, p)
 				}
 			}

@@ -88,7 +88,8 @@ func (s *settings) propagate(o *configSnapshot) error {
 
 // announce registers the node again if its advertised addresses have changed.
 func (s *settings) announce(ctx context.Context, was *configSnapshot) error {
-	before, after := s.b.registered(&was.Options), s.b.registered(s.b.now())
+	before := s.b.registered(&was.Options)
+	after := s.b.registered(s.b.now())
 	if slices.Equal(before, after) || s.b.shards == nil { // not registered yet
 		return nil
 	}

@@ -27,7 +27,8 @@ func sanitizeUTF8(value string) string { return strings.ToValidUTF8(value, "\uff
 func (b *Broker) describeSettings(h *configSnapshot) map[string]kafkacompat.NodeConfig {
 	all := map[string]kafkacompat.NodeConfig{}
 	started := &b.settings.started
-	shown, unset := b.effectiveOptions(started), config.Options{}.WithDefaults()
+	shown := b.effectiveOptions(started)
+	unset := config.Options{}.WithDefaults()
 	for s := range config.AllSettings {
 		c := kafkacompat.NodeConfig{Name: s.Name, Type: s.Type(), Live: !s.Static}
 		by := "default"
@@ -99,7 +100,9 @@ func (b *Broker) effectiveOptions(o *config.Options) config.Options {
 	}
 	for i, advertised := range b.addresses(o) {
 		l := o.Listeners[i]
-		l.Port, l.AdvertisedHost, l.AdvertisedPort = b.listeners[i].port(), advertised.Host, advertised.Port
+		l.Port = b.listeners[i].port()
+		l.AdvertisedHost = advertised.Host
+		l.AdvertisedPort = advertised.Port
 		shown.Listeners = append(shown.Listeners, l)
 	}
 	return shown

@@ -109,7 +109,9 @@ func (b *Broker) bindShardListener(base *boundListener, id image.ShardID) (*boun
 		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
 	}
 	d := newBoundListener(l, socket)
-	d.shard, d.displaced, d.tls = id, displaced, base.tls
+	d.shard = id
+	d.displaced = displaced
+	d.tls = base.tls
 	d.wire, err = wire.NewListener(d.socket, b.wireOptions(d, b.ports()))
 	return d, err
 }

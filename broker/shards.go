@@ -302,7 +302,8 @@ func (s *shards) follow(ctx context.Context) {
 	for {
 		img := s.b.meta.Image()
 		changed := s.b.meta.Changed(img.Version())
-		inSync, err := false, s.openAll(img)
+		inSync := false
+		err := s.openAll(img)
 		if err == nil {
 			err = s.b.openShardListeners(ctx)
 		}
@@ -350,7 +351,9 @@ func topicPolicy(img *image.Image, topic *image.Topic, o *config.Options) rocket
 	policy := retentionPolicy(topic.Settings(o.TopicDefaults()))
 	policy.Tier = tierPolicy(topic.Tiering(o.Remote.LocalMs, o.Remote.LocalBytes), &policy)
 	if img.IsReadOnlyMirror(topic) { // it follows the start offsets of its source
-		policy.MaxAge, policy.MaxBytes, policy.KeepNothing = 0, 0, false
+		policy.MaxAge = 0
+		policy.MaxBytes = 0
+		policy.KeepNothing = false
 	}
 	if !controller.Compacts(img) { // a node without compaction support might receive a copy
 		policy.Compact = nil

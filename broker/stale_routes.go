@@ -61,7 +61,8 @@ func (b *Broker) hasLeaderElsewhere(ctx context.Context) bool {
 		if !ok {
 			continue
 		}
-		leader, uid := route.LeaderOf(shard), store.Log().UID()
+		leader := route.LeaderOf(shard)
+		uid := store.Log().UID()
 		if leader == b.id() {
 			continue
 		}

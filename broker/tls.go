@@ -91,10 +91,15 @@ func secureRocketMQ(o *config.Options, l config.Listener) (*clientTLS, error) {
 	}
 	all := o.TLSOf(l)
 	if t.Keystore == "" {
-		t.Keystore, t.KeystorePassword, t.KeyPassword, t.Key, t.Chain = all.Keystore, all.KeystorePassword,
-			all.KeyPassword, all.Key, all.Chain
+		t.Keystore = all.Keystore
+		t.KeystorePassword = all.KeystorePassword
+		t.KeyPassword = all.KeyPassword
+		t.Key = all.Key
+		t.Chain = all.Chain
 	}
-	t.Versions, t.Ciphers, t.Principals = all.Versions, all.Ciphers, all.Principals
+	t.Versions = all.Versions
+	t.Ciphers = all.Ciphers
+	t.Principals = all.Principals
 	clientAuth := map[string]tls.ClientAuthType{config.ClientAuthRequested: tls.RequestClientCert,
 		config.ClientAuthRequired: tls.RequireAnyClientCert}[t.ClientAuth]
 	if r.CheckClients {

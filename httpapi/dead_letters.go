@@ -45,14 +45,19 @@ func listDeadLetterGroups(c *call, in paging) (page[deadLetterRow], error) {
 		case !owned:
 		case strings.HasPrefix(name, image.DeadLetterPrefix):
 			row := byGroup[group]
-			row.Group, row.Topic, row.Messages, row.Last = group, name, t.Records, t.Last
+			row.Group = group
+			row.Topic = name
+			row.Messages = t.Records
+			row.Last = t.Last
 			byGroup[group] = row
 		default:
 			if owner, ok := owners[name]; ok {
 				group, t.Records = owner, unread[name]
 			}
 			row := byGroup[group]
-			row.Group, row.RetryTopic, row.Retries = group, max(row.RetryTopic, name), row.Retries+t.Delayed+t.Records
+			row.Group = group
+			row.RetryTopic = max(row.RetryTopic, name)
+			row.Retries = row.Retries + t.Delayed + t.Records
 			byGroup[group] = row
 		}
 	}

@@ -164,8 +164,10 @@ func scan(c *call, in *messagesQuery) (out messagePage, err error) {
 		if err != nil {
 			return out, err
 		}
-		out.Messages, out.Next, out.Exhausted, out.More = admin.ShowAll(p.Messages), formatCursor(p.Next), p.Exhausted,
-			p.Newer
+		out.Messages = admin.ShowAll(p.Messages)
+		out.Next = formatCursor(p.Next)
+		out.Exhausted = p.Exhausted
+		out.More = p.Newer
 		if o.Backward && o.Limit > 0 {
 			out.More = p.Older
 		}
@@ -188,7 +190,9 @@ func scan(c *call, in *messagesQuery) (out messagePage, err error) {
 			}
 			return out, err
 		}
-		o.From, o.Backward, o.Limit = p.Next, false, in.limit()
+		o.From = p.Next
+		o.Backward = false
+		o.Limit = in.limit()
 	}
 }
 

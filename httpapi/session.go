@@ -116,7 +116,8 @@ func getSession(c *call, _ none) (session, error) {
 		return s, nil
 	}
 	s.Operations = c.operationsOn(image.ClusterResource, image.ClusterName)
-	s.CanCreateTopics, s.Restricted = c.canCreateTopics(), c.isRestricted()
+	s.CanCreateTopics = c.canCreateTopics()
+	s.Restricted = c.isRestricted()
 	s.Addresses = clientAddresses(c.node.Addresses())
 	first := map[config.Protocol]string{}
 	for _, a := range slices.Backward(c.node.Addresses()) {

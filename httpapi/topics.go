@@ -68,7 +68,9 @@ func listTopics(c *call, in topicsQuery) (page[topicRow], error) {
 		}
 		t, _ := img.Topic(row.Name)
 		s := t.Settings(c.node.TopicDefaults())
-		row.RetentionMs, row.Compacted, row.MessageType = s.RetentionMs, s.Compact, s.MessageType
+		row.RetentionMs = s.RetentionMs
+		row.Compacted = s.Compact
+		row.MessageType = s.MessageType
 		if s.KeepAll {
 			row.RetentionMs = -1
 		}

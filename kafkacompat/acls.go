@@ -32,7 +32,8 @@ func (f *Front) describeACLs(r *kafka.Request) kafka.Reply {
 	filter, err := aclFilter(int8(req.ResourceType), int8(req.ResourcePatternType), int8(req.Operation),
 		int8(req.PermissionType), req.ResourceName, req.Principal, req.Host)
 	if err = cmp.Or(f.checkAuthorizerEnabled(), err); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+		resp.ErrorCode = codeOf(err)
+		resp.ErrorMessage = errorMessage(err)
 		return kafka.Now(resp)
 	}
 	img := f.svc.Image()
@@ -74,8 +75,9 @@ func (f *Front) createACLs(ctx context.Context, r *kafka.Request) (kafka.Respons
 	cmd := &controller.CreateACLs{ACLs: make([]image.ACL, len(requested))}
 	for i := range requested {
 		a, out := &requested[i], &cmd.ACLs[i]
-		out.Type, out.Match, out.Name = image.ResourceType(max(a.ResourceType, 0)),
-			image.PatternType(max(a.ResourcePatternType, 0)), a.ResourceName
+		out.Type = image.ResourceType(max(a.ResourceType, 0))
+		out.Match = image.PatternType(max(a.ResourcePatternType, 0))
+		out.Name = a.ResourceName
 		out.Principal, out.Host = a.Principal, a.Host
 		out.Operation, out.Permission = image.Operation(max(a.Operation, 0)), image.Permission(max(a.PermissionType, 0))
 	}
@@ -129,10 +131,13 @@ func deletedACLs(d *controller.DeletedACLs) kmsg.DeleteACLsResponseResult {
 	out := kmsg.DeleteACLsResponseResult{ErrorCode: codeOf(d.Err), ErrorMessage: errorMessage(d.Err)}
 	for _, a := range d.ACLs {
 		m := kmsg.NewDeleteACLsResponseResultMatchingACL()
-		m.ResourceType, m.ResourceName, m.ResourcePatternType = kmsg.ACLResourceType(a.Type), a.Name,
-			kmsg.ACLResourcePatternType(a.Match)
-		m.Principal, m.Host, m.Operation, m.PermissionType = a.Principal, a.Host, kmsg.ACLOperation(a.Operation),
-			kmsg.ACLPermissionType(a.Permission)
+		m.ResourceType = kmsg.ACLResourceType(a.Type)
+		m.ResourceName = a.Name
+		m.ResourcePatternType = kmsg.ACLResourcePatternType(a.Match)
+		m.Principal = a.Principal
+		m.Host = a.Host
+		m.Operation = kmsg.ACLOperation(a.Operation)
+		m.PermissionType = kmsg.ACLPermissionType(a.Permission)
 		out.MatchingACLs = append(out.MatchingACLs, m)
 	}
 	return out

@@ -22,7 +22,9 @@ func (f *Front) addPartitionsToTxn(ctx context.Context, r *kafka.Request) (kafka
 	req := r.Body.(*kmsg.AddPartitionsToTxnRequest)
 	if req.Version < 4 {
 		one := kmsg.NewAddPartitionsToTxnRequestTransaction()
-		one.TransactionalID, one.ProducerID, one.ProducerEpoch = req.TransactionalID, req.ProducerID, req.ProducerEpoch
+		one.TransactionalID = req.TransactionalID
+		one.ProducerID = req.ProducerID
+		one.ProducerEpoch = req.ProducerEpoch
 		for _, t := range req.Topics {
 			one.Topics = append(one.Topics,
 				kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: t.Topic, Partitions: t.Partitions})

@@ -47,7 +47,9 @@ func alterationOf(entry any) (a alteration, ok bool) {
 			a.change.Ops = append(a.change.Ops, controller.ConfigOp{Name: c.Name, Value: c.Value})
 		}
 	case kmsg.AlterConfigsRequestResource:
-		a.kind, a.name, a.change.Replace = entry.ResourceType, entry.ResourceName, true
+		a.kind = entry.ResourceType
+		a.name = entry.ResourceName
+		a.change.Replace = true
 		for _, c := range entry.Configs {
 			a.change.Ops = append(a.change.Ops, controller.ConfigOp{Name: c.Name, Value: c.Value})
 		}
@@ -118,7 +120,8 @@ func (f *Front) checkAlterations(c *route.Caller, resources []alteration) {
 		name string
 	}
 	img := f.svc.Image()
-	counts, tooMany := map[key]int{}, checkCount(len(resources), controller.MaxTopicsPerCommand, "resources")
+	counts := map[key]int{}
+	tooMany := checkCount(len(resources), controller.MaxTopicsPerCommand, "resources")
 	for i := range resources {
 		counts[key{resources[i].kind, resources[i].name}]++
 	}

@@ -24,7 +24,8 @@ func (f *Front) alterReplicaLogDirs(r *kafka.Request) kafka.Reply {
 	if err := checkEntries(requested); err != nil {
 		return kafka.Close(err)
 	}
-	dirs, img := f.node.LogDirs(), f.svc.Image()
+	dirs := f.node.LogDirs()
+	img := f.svc.Image()
 	return kafka.Now(logDirsResponse(req, func(dir, topic string, number int32) Code {
 		i := slices.IndexFunc(dirs, func(d LogDir) bool { return filepath.Clean(d.Path) == filepath.Clean(dir) })
 		switch {

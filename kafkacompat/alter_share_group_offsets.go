@@ -21,7 +21,8 @@ func (f *Front) alterShareGroupOffsets(ctx context.Context, r *kafka.Request) (k
 	req, resp := r.Body.(*kmsg.AlterShareGroupOffsetsRequest), kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	host, _, err := f.emptyShareGroup(ctx, req.GroupID) // the commit creates an unknown group
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(err), errorMessage(err)
+		resp.ErrorCode = coordinatorCode(err)
+		resp.ErrorMessage = errorMessage(err)
 		return resp, ctx.Err()
 	}
 	img := f.svc.Image()
@@ -48,7 +49,8 @@ func (f *Front) alterShareGroupOffsets(ctx context.Context, r *kafka.Request) (k
 					LeaderEpoch: -1, Expires: group.Never,
 				})
 			}
-			done.ErrorCode, done.ErrorMessage = codeOf(partitionErr), errorMessage(partitionErr)
+			done.ErrorCode = codeOf(partitionErr)
+			done.ErrorMessage = errorMessage(partitionErr)
 			out.Partitions = append(out.Partitions, done)
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -59,7 +61,9 @@ func (f *Front) alterShareGroupOffsets(ctx context.Context, r *kafka.Request) (k
 		err = ctx.Err()
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(err), errorMessage(err), nil
+		resp.ErrorCode = coordinatorCode(err)
+		resp.ErrorMessage = errorMessage(err)
+		resp.Topics = nil
 	}
 	return resp, nil
 }

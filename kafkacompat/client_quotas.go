@@ -46,7 +46,8 @@ func quotaName(name *string) image.QuotaName {
 func (f *Front) describeClientQuotas(r *kafka.Request) kafka.Reply {
 	req, resp := r.Body.(*kmsg.DescribeClientQuotasRequest), kmsg.NewPtrDescribeClientQuotasResponse()
 	if err := checkQuotaFilter(req); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+		resp.ErrorCode = codeOf(err)
+		resp.ErrorMessage = errorMessage(err)
 		return kafka.Now(resp)
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
@@ -143,7 +144,9 @@ func (f *Front) alterClientQuotas(ctx context.Context, r *kafka.Request) (kafka.
 
 // alterQuotas applies the valid entries and returns one error, or nil, per entry.
 func (f *Front) alterQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequest) []error {
-	errs, cmd, indexes := make([]error, len(req.Entries)), &controller.AlterQuotas{}, []int{}
+	errs := make([]error, len(req.Entries))
+	cmd := &controller.AlterQuotas{}
+	indexes := []int{}
 	for i := range req.Entries {
 		change, err := quotaChange(&req.Entries[i])
 		if err == nil {

@@ -58,17 +58,24 @@ func (f *Front) describeConsumerGroup(
 		err = faultf(groupIDNotFound, "Group %s is not a %s group.", name, kind)
 	}
 	if err != nil {
-		out.ErrorCode, out.ErrorMessage = coordinatorCode(err), errorMessage(err)
+		out.ErrorCode = coordinatorCode(err)
+		out.ErrorMessage = errorMessage(err)
 		return out
 	}
-	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = d.State.String(), d.Generation, d.Assigned, d.Protocol
+	out.State = d.State.String()
+	out.Epoch = d.Generation
+	out.AssignmentEpoch = d.Assigned
+	out.AssignorName = d.Protocol
 	for i := range d.Members {
 		out.Members = append(out.Members, describedMember(&d.Members[i], img))
 	}
 	for _, n := range d.Consumers {
 		m := kmsg.NewConsumerGroupDescribeResponseGroupMember()
-		m.MemberID, m.ClientID, m.ClientHost, m.SubscribedTopics, m.MemberType = n.ID, n.ID, "/"+n.Host, n.Topics,
-			otherMember
+		m.MemberID = n.ID
+		m.ClientID = n.ID
+		m.ClientHost = "/" + n.Host
+		m.SubscribedTopics = n.Topics
+		m.MemberType = otherMember
 		m.Assignment = assignmentOf(n.Locked, img)
 		out.Members = append(out.Members, m)
 	}
@@ -77,11 +84,17 @@ func (f *Front) describeConsumerGroup(
 
 func describedMember(from *group.DescribedMember, img *image.Image) kmsg.ConsumerGroupDescribeResponseGroupMember {
 	m := kmsg.NewConsumerGroupDescribeResponseGroupMember()
-	m.MemberID, m.InstanceID, m.RackID, m.MemberEpoch = from.ID, orNull(from.Instance), orNull(from.Rack), from.Epoch
-	m.ClientID, m.ClientHost, m.SubscribedTopics, m.MemberType = from.ClientID, from.ClientHost, from.Topics,
-		consumerMember
+	m.MemberID = from.ID
+	m.InstanceID = orNull(from.Instance)
+	m.RackID = orNull(from.Rack)
+	m.MemberEpoch = from.Epoch
+	m.ClientID = from.ClientID
+	m.ClientHost = from.ClientHost
+	m.SubscribedTopics = from.Topics
+	m.MemberType = consumerMember
 	m.SubscribedTopicRegex = &from.Regex
-	m.Assignment, m.TargetAssignment = assignmentOf(from.Has, img), assignmentOf(from.Target, img)
+	m.Assignment = assignmentOf(from.Has, img)
+	m.TargetAssignment = assignmentOf(from.Target, img)
 	if from.Classic {
 		m.MemberType = classicMember
 	}

@@ -44,7 +44,9 @@ func (f *Front) consumerGroupHeartbeat(r *kafka.Request) kafka.Reply {
 func awaitHeartbeat[R kafka.Response](
 	r *kafka.Request, host *group.Host, h *group.ConsumerHeartbeat, respond func(group.HeartbeatResult) R,
 ) kafka.Reply {
-	h.ClientID, h.ClientHost, h.Subscribes = deref(r.ClientID), clientHost(r.Conn), h.Topics != nil
+	h.ClientID = deref(r.ClientID)
+	h.ClientHost = clientHost(r.Conn)
+	h.Subscribes = h.Topics != nil
 	future := host.ConsumerHeartbeat(h)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		result, ok := future.Wait(ctx, r.Conn.Draining())
@@ -127,10 +129,13 @@ func consumerHeartbeatOf(req *kmsg.ConsumerGroupHeartbeatRequest) *group.Consume
 func consumerHeartbeatResponse(h group.HeartbeatResult) *kmsg.ConsumerGroupHeartbeatResponse {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	if h.Err != nil {
-		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(h.Err), errorMessage(h.Err)
+		resp.ErrorCode = coordinatorCode(h.Err)
+		resp.ErrorMessage = errorMessage(h.Err)
 		return resp
 	}
-	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &h.Member, h.Epoch, int32(h.Interval.Milliseconds())
+	resp.MemberID = &h.Member
+	resp.MemberEpoch = h.Epoch
+	resp.HeartbeatIntervalMillis = int32(h.Interval.Milliseconds())
 	if !h.Assigned {
 		return resp
 	}

@@ -57,7 +57,9 @@ func (f *Front) createCommand(req *kmsg.CreateTopicsRequest) *controller.CreateT
 
 func notCreated(name string, err error) kmsg.CreateTopicsResponseTopic {
 	out := kmsg.NewCreateTopicsResponseTopic()
-	out.Topic, out.ErrorCode, out.ErrorMessage = name, codeOf(err), errorMessage(err)
+	out.Topic = name
+	out.ErrorCode = codeOf(err)
+	out.ErrorMessage = errorMessage(err)
 	if errors.Is(err, controller.ErrTopicExists) {
 		out.ErrorMessage = kmsg.StringPtr("Topic '" + name + "' already exists.") // Kafka's wording: scripts match it
 	}

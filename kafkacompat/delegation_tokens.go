@@ -21,7 +21,10 @@ func delegationTokenCode(r *kafka.Request) Code {
 
 func (f *Front) createDelegationToken(r *kafka.Request) kafka.Reply {
 	resp := kmsg.NewPtrCreateDelegationTokenResponse()
-	resp.ErrorCode, resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = delegationTokenCode(r), -1, -1, -1
+	resp.ErrorCode = delegationTokenCode(r)
+	resp.IssueTimestamp = -1
+	resp.ExpiryTimestamp = -1
+	resp.MaxTimestamp = -1
 	resp.PrincipalType, resp.PrincipalName, _ = strings.Cut(r.Conn.Principal(), ":")
 	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = resp.PrincipalType, resp.PrincipalName
 	return kafka.Now(resp)

@@ -76,5 +76,6 @@ func addDeletion(all []*deletion, host *group.Host, name string, index int) []*d
 }
 
 func setGroupDeleteResult(out *kmsg.DeleteGroupsResponseGroup, err error) {
-	out.ErrorCode, out.ErrorMessage = coordinatorCode(err), errorMessage(err)
+	out.ErrorCode = coordinatorCode(err)
+	out.ErrorMessage = errorMessage(err)
 }

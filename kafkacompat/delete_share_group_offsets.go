@@ -25,7 +25,8 @@ func (f *Front) deleteShareGroupOffsets(ctx context.Context, r *kafka.Request) (
 		err = faultf(groupIDNotFound, "Group %s is not a share group.", req.GroupID)
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = coordinatorCode(err), errorMessage(err)
+		resp.ErrorCode = coordinatorCode(err)
+		resp.ErrorMessage = errorMessage(err)
 		return resp, ctx.Err()
 	}
 	img, queues := f.svc.Image(), map[image.UUID][]message.Queue{}
@@ -47,7 +48,8 @@ func (f *Front) deleteShareGroupOffsets(ctx context.Context, r *kafka.Request) (
 				err = faultf(unknownTopicOrPartition, "There is no offset information to delete.")
 			}
 		}
-		out.ErrorCode, out.ErrorMessage = codeOf(err), errorMessage(err)
+		out.ErrorCode = codeOf(err)
+		out.ErrorMessage = errorMessage(err)
 		resp.Topics = append(resp.Topics, out)
 	}
 	future := host.DeleteOffsets(req.GroupID, deletes)
@@ -56,7 +58,9 @@ func (f *Front) deleteShareGroupOffsets(ctx context.Context, r *kafka.Request) (
 		deleted.Err = ctx.Err()
 	}
 	if deleted.Err != nil {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = coordinatorCode(deleted.Err), errorMessage(deleted.Err), nil
+		resp.ErrorCode = coordinatorCode(deleted.Err)
+		resp.ErrorMessage = errorMessage(deleted.Err)
+		resp.Topics = nil
 	}
 	return resp, nil
 }

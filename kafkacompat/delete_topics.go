@@ -106,7 +106,8 @@ func (f *Front) refToDelete(
 
 // setTopicDeleteResult sets the result in a response entry and, on success, the topic's id and name.
 func setTopicDeleteResult(out *kmsg.DeleteTopicsResponseTopic, t *controller.DeletedTopic) {
-	out.ErrorCode, out.ErrorMessage = codeOf(t.Err), errorMessage(t.Err)
+	out.ErrorCode = codeOf(t.Err)
+	out.ErrorMessage = errorMessage(t.Err)
 	if t.Err == nil {
 		out.TopicID = t.ID
 		if out.Topic == nil {

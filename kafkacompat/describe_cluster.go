@@ -32,7 +32,8 @@ func (f *Front) describeCluster(_ context.Context, r *kafka.Request) (kafka.Resp
 		err = faultf(unsupportedEndpointType, "unsupported endpoint type %d", req.EndpointType)
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+		resp.ErrorCode = codeOf(err)
+		resp.ErrorMessage = errorMessage(err)
 		return resp, nil
 	}
 	f.clusterBrokers(req, resp, r.Conn.Listener())

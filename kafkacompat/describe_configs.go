@@ -98,7 +98,8 @@ func (f *Front) describeResources(c *route.Caller, req *kmsg.DescribeConfigsRequ
 		out.Configs = []kmsg.DescribeConfigsResponseResourceConfig{}
 		configs, err := f.configsOf(c, requested.ResourceType, requested.ResourceName)
 		if err != nil {
-			out.ErrorCode, out.ErrorMessage = codeOf(err), errorMessage(err)
+			out.ErrorCode = codeOf(err)
+			out.ErrorMessage = errorMessage(err)
 			continue
 		}
 		out.Configs = append(out.Configs, describeAll(req, configs, requested.ConfigNames)...)
@@ -178,13 +179,19 @@ func unknownResource(kind kmsg.ConfigResourceType) error {
 
 func describeConfig(req *kmsg.DescribeConfigsRequest, c *config) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
-	out.Name, out.Value, out.Source = c.name, c.shown(c.value()), c.source()
+	out.Name = c.name
+	out.Value = c.shown(c.value())
+	out.Source = c.source()
 	out.IsDefault = c.source() == kmsg.ConfigSourceDefaultConfig
-	out.ReadOnly, out.IsSensitive, out.ConfigType = c.fixed, c.secret, kmsg.ConfigType(c.kind)
+	out.ReadOnly = c.fixed
+	out.IsSensitive = c.secret
+	out.ConfigType = kmsg.ConfigType(c.kind)
 	if req.IncludeSynonyms {
 		for _, s := range c.synonyms {
 			synonym := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-			synonym.Name, synonym.Value, synonym.Source = s.name, c.shown(s.value), s.source
+			synonym.Name = s.name
+			synonym.Value = c.shown(s.value)
+			synonym.Source = s.source
 			out.ConfigSynonyms = append(out.ConfigSynonyms, synonym)
 		}
 	}

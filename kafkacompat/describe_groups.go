@@ -50,10 +50,13 @@ func (f *Front) describeGroup(name string, req *kmsg.DescribeGroupsRequest) kmsg
 		}
 		return out
 	case err != nil:
-		out.ErrorCode, out.ErrorMessage = coordinatorCode(err), errorMessage(err)
+		out.ErrorCode = coordinatorCode(err)
+		out.ErrorMessage = errorMessage(err)
 		return out
 	}
-	out.State, out.ProtocolType, out.Protocol = d.State.String(), d.ProtocolType, d.Protocol
+	out.State = d.State.String()
+	out.ProtocolType = d.ProtocolType
+	out.Protocol = d.Protocol
 	if req.IncludeAuthorizedOperations {
 		out.AuthorizedOperations = groupOperations
 	}

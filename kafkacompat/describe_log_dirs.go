@@ -33,7 +33,9 @@ func (f *Front) describeLogDirs(r *kafka.Request) kafka.Reply {
 	resp, requested := kmsg.NewPtrDescribeLogDirsResponse(), f.requestedPartitions(img, req)
 	for _, d := range f.node.LogDirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
-		dir.Dir, dir.UsableBytes, dir.TotalBytes = d.Path, d.Free, d.Total
+		dir.Dir = d.Path
+		dir.UsableBytes = d.Free
+		dir.TotalBytes = d.Total
 		if d.Offline {
 			dir.ErrorCode = storageError
 		}

@@ -43,7 +43,8 @@ func (f *Front) describeProducers(_ context.Context, r *kafka.Request) (kafka.Re
 				err = faultf(invalidRequest, "duplicate partition %d in request", number)
 			}
 			if err != nil {
-				part.ErrorCode, part.ErrorMessage = codeOf(err), errorMessage(err)
+				part.ErrorCode = codeOf(err)
+				part.ErrorMessage = errorMessage(err)
 				continue
 			}
 			if requested[p.store] == nil {
@@ -64,8 +65,10 @@ func fillProducers(store *rocketcore.Store, parts map[message.Queue]*kmsg.Descri
 		part := parts[q]
 		for _, p := range producers {
 			out := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
-			out.ProducerID, out.ProducerEpoch, out.LastSequence, out.LastTimestamp = p.ID, int32(p.Epoch),
-				p.LastSequence, p.LastTime
+			out.ProducerID = p.ID
+			out.ProducerEpoch = int32(p.Epoch)
+			out.LastSequence = p.LastSequence
+			out.LastTimestamp = p.LastTime
 			out.CoordinatorEpoch, out.CurrentTxnStartOffset = p.CoordinatorEpoch, int64(p.Transaction)
 			part.ActiveProducers = append(part.ActiveProducers, out)
 		}

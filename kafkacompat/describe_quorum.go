@@ -35,7 +35,8 @@ type QuorumMember struct {
 
 func (f *Front) describeQuorum(ctx context.Context, r *kafka.Request) (kafka.Response, error) {
 	req := r.Body.(*kmsg.DescribeQuorumRequest)
-	quorum, img := f.node.Quorum(), f.svc.Image()
+	quorum := f.node.Quorum()
+	img := f.svc.Image()
 	resp, requested := kmsg.NewPtrDescribeQuorumResponse(), seen[topicPartition]{}
 	for i := range req.Topics {
 		out := kmsg.NewDescribeQuorumResponseTopic()
@@ -53,7 +54,8 @@ func (f *Front) describeQuorum(ctx context.Context, r *kafka.Request) (kafka.Res
 		}
 	}
 	err := f.describeUpgrade(ctx, &req.UnknownTags, &resp.UnknownTags)
-	resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+	resp.ErrorCode = codeOf(err)
+	resp.ErrorMessage = errorMessage(err)
 	return resp, nil
 }
 
@@ -61,7 +63,10 @@ func quorumPartition(
 	img *image.Image, q *Quorum, topic string, number int32,
 ) kmsg.DescribeQuorumResponseTopicPartition {
 	out := kmsg.NewDescribeQuorumResponseTopicPartition()
-	out.Partition, out.LeaderID, out.LeaderEpoch, out.HighWatermark = number, -1, -1, -1
+	out.Partition = number
+	out.LeaderID = -1
+	out.LeaderEpoch = -1
+	out.HighWatermark = -1
 	var err error
 	switch {
 	case topic != metadataTopic || number != 0:
@@ -70,10 +75,14 @@ func quorumPartition(
 		err = faultf(notLeaderOrFollower, "this node knows no leader of the metadata quorum")
 		out.CurrentVoters = quorumStates(img, q.Voters) // lets operators see which voters are missing
 	default:
-		out.LeaderID, out.LeaderEpoch, out.HighWatermark = int32(q.Leader), q.Epoch, q.HighWatermark
-		out.CurrentVoters, out.Observers = quorumStates(img, q.Voters), quorumStates(img, q.Observers)
+		out.LeaderID = int32(q.Leader)
+		out.LeaderEpoch = q.Epoch
+		out.HighWatermark = q.HighWatermark
+		out.CurrentVoters = quorumStates(img, q.Voters)
+		out.Observers = quorumStates(img, q.Observers)
 	}
-	out.ErrorCode, out.ErrorMessage = codeOf(err), errorMessage(err)
+	out.ErrorCode = codeOf(err)
+	out.ErrorMessage = errorMessage(err)
 	return out
 }
 

@@ -36,7 +36,8 @@ func (f *Front) describeShareGroupOffsets(ctx context.Context, r *kafka.Request)
 		}
 		switch {
 		case err != nil:
-			out.ErrorCode, out.ErrorMessage = coordinatorCode(err), errorMessage(err)
+			out.ErrorCode = coordinatorCode(err)
+			out.ErrorMessage = errorMessage(err)
 		case requested.Topics == nil:
 			out.Topics = x.allShareOffsets(lags, f.svc.Coordinators.Positions(x.img, host, requested.GroupID))
 		default:
@@ -80,7 +81,9 @@ func (x *offsetLookup) shareTopic(
 	}
 	for _, n := range requested.Partitions {
 		p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
-		p.Partition, p.StartOffset, p.Lag = n, -1, -1
+		p.Partition = n
+		p.StartOffset = -1
+		p.Lag = -1
 		if err == nil && int(n) < len(topic.Queues) {
 			q := message.Queue{Topic: topic.ID, Number: n}
 			if stored, ok := x.front.svc.Coordinators.Position(host, group, q); ok {
@@ -97,7 +100,9 @@ func (x *offsetLookup) shareOffset(
 	stored *group.Progress, l *lag.Lag,
 ) kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition {
 	p := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
-	p.Partition, p.StartOffset, p.Lag = stored.Queue.Number, int64(stored.Offset), -1
+	p.Partition = stored.Queue.Number
+	p.StartOffset = int64(stored.Offset)
+	p.Lag = -1
 	topic := route.ResolveID(x.img, image.UUID(stored.Queue.Topic)).Topic
 	if topic == nil {
 		return p

@@ -100,7 +100,10 @@ func (p *page) add(name string, from int32) (full bool) {
 		return true
 	}
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	out.Topic, out.TopicID, out.IsInternal, out.AuthorizedOperations = &name, topic.ID, topic.Internal, topicOperations
+	out.Topic = &name
+	out.TopicID = topic.ID
+	out.IsInternal = topic.Internal
+	out.AuthorizedOperations = topicOperations
 	number := from
 	for ; int(number) < len(topic.Queues) && p.remaining > 0; number++ {
 		out.Partitions = append(out.Partitions, p.partition(topic, number))
@@ -123,8 +126,13 @@ func (p *page) partition(topic *image.Topic, number int32) kmsg.DescribeTopicPar
 	var m kmsg.MetadataResponseTopicPartition
 	p.build.partition(&m, topic, number)
 	out := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-	out.ErrorCode, out.Partition, out.LeaderID, out.LeaderEpoch = m.ErrorCode, m.Partition, m.Leader, m.LeaderEpoch
-	out.Replicas, out.ISR, out.OfflineReplicas = m.Replicas, m.ISR, m.OfflineReplicas
+	out.ErrorCode = m.ErrorCode
+	out.Partition = m.Partition
+	out.LeaderID = m.Leader
+	out.LeaderEpoch = m.LeaderEpoch
+	out.Replicas = m.Replicas
+	out.ISR = m.ISR
+	out.OfflineReplicas = m.OfflineReplicas
 	out.EligibleLeaderReplicas, out.LastKnownELR = []int32{}, []int32{}
 	return out
 }

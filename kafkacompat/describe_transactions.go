@@ -34,7 +34,9 @@ func (f *Front) describeTransaction(id string) kmsg.DescribeTransactionsResponse
 		out.ErrorCode = coordinatorCode(err)
 		return out
 	}
-	out.ProducerID, out.ProducerEpoch, out.State = d.Producer.ID, d.Producer.Epoch, d.State.String()
+	out.ProducerID = d.Producer.ID
+	out.ProducerEpoch = d.Producer.Epoch
+	out.State = d.State.String()
 	out.TimeoutMillis, out.StartTimestamp = int32(d.Timeout.Milliseconds()), d.Started
 	out.Topics = topicsOf(f.svc.Image(), d.Members)
 	return out

@@ -122,7 +122,8 @@ type divergence struct {
 }
 
 func (f *Front) fetch(r *kafka.Request) kafka.Reply {
-	checker, budget := f.accessCheckerFor(r), f.budgetOf(r)
+	checker := f.accessCheckerFor(r)
+	budget := f.budgetOf(r)
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		req := r.Body.(*kmsg.FetchRequest)
 		r.Body = nil // the fetch copies the fields it needs; the request is larger, and the wait may be long
@@ -217,7 +218,9 @@ func (x *fetch) takeTopics(req *kmsg.FetchRequest) {
 func (x *fetch) pass(ctx context.Context) {
 	x.drop()
 	x.budget.Settle(0)
-	x.lookedUp, x.withheld, x.loading = false, false, false
+	x.lookedUp = false
+	x.withheld = false
+	x.loading = false
 	x.bytes, x.urgent, x.credit = 0, false, x.budget.Available()
 	img := x.front.svc.Image()
 	x.hints = leaderHints{img: img, listener: x.listener}
@@ -264,9 +267,16 @@ func (x *fetch) topicOf(img *image.Image, p *fetchPartition) (*image.Topic, erro
 }
 
 func (p *fetchPartition) reset(err error) {
-	p.err, p.messageSets, p.diverged = err, nil, nil
+	p.err = err
+	p.messageSets = nil
+	p.diverged = nil
 	p.records, p.bytes = 0, 0
-	p.start, p.end, p.stable, p.leader, p.leadEpoch, p.preferred = -1, -1, -1, -1, -1, -1
+	p.start = -1
+	p.end = -1
+	p.stable = -1
+	p.leader = -1
+	p.leadEpoch = -1
+	p.preferred = -1
 }
 
 // fail records a partition error and adds a leader hint if the client reached the wrong node or has a stale epoch.
@@ -317,20 +327,27 @@ func (x *fetch) readPartition(
 	}
 	want, first := x.room(p)
 	if !known {
-		want, first, x.withheld = 0, false, true
+		want = 0
+		first = false
+		x.withheld = true
 	}
 	limit := x.reserve(ctx, want, first)
 	first = first && (limit > 0 || want == 0) // without memory, return only the bounds and no batch
 	got, err := x.front.ahead.read(ctx, aheadKey{p.partition.store, p.partition.queue, p.from, x.isolation}, limit,
 		first, x.loaded)
-	p.start, p.end, p.stable, p.stored = got.Start, got.End, got.Stable, got.Bytes
+	p.start = got.Start
+	p.end = got.End
+	p.stable = got.Stable
+	p.stored = got.Bytes
 	if errors.Is(err, rocketcore.ErrLoading) {
 		x.loading, err = true, nil
 	}
 	if err != nil {
 		x.unreserve(limit)
 		if !errors.Is(err, rocketcore.ErrOffsetOutOfRange) {
-			p.start, p.end, p.stable = -1, -1, -1
+			p.start = -1
+			p.end = -1
+			p.stable = -1
 		}
 		return err
 	}
@@ -465,7 +482,9 @@ func (x *fetch) Release() {
 	clear(x.cuts)
 	clear(x.pieces)
 	if cap(x.parts) > maxPooledParts || cap(x.cuts) > maxPooledParts {
-		x.parts, x.cuts, x.pieces = nil, nil, nil
+		x.parts = nil
+		x.cuts = nil
+		x.pieces = nil
 	}
 	*x = fetch{parts: x.parts[:0], notify: x.notify, loaded: x.loaded, cuts: x.cuts[:0], pieces: x.pieces[:0]}
 	fetches.Put(x)

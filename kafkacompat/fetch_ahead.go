@@ -131,7 +131,10 @@ func (a *readAheadCache) read(
 	if r := a.remove(key, func(r *readAhead) bool { return r.limit <= limit }); r != nil {
 		<-r.done
 		if now, err := key.store.Bounds(key.queue); err == nil && len(r.found.Batches) > 0 && now.Start <= key.from {
-			r.found.Start, r.found.End, r.found.Stable, r.found.Bytes = now.Start, now.End, now.Stable, now.Bytes
+			r.found.Start = now.Start
+			r.found.End = now.End
+			r.found.Stable = now.Stable
+			r.found.Bytes = now.Bytes
 			a.used.Inc()
 			return r.found, nil
 		}

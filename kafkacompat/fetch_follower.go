@@ -38,7 +38,10 @@ func (p *fetchPartition) await() (bool, error) {
 	if err != nil || p.from <= b.End {
 		return false, err
 	}
-	p.start, p.end, p.stable, p.stored = b.Start, b.End, b.Stable, b.Bytes
+	p.start = b.Start
+	p.end = b.End
+	p.stable = b.Stable
+	p.stored = b.Bytes
 	if p.partition.store.CatchesUp() {
 		return true, nil
 	}
@@ -73,7 +76,10 @@ func (x *fetch) selectReadReplica(img *image.Image, p *fetchPartition) (bool, er
 	holders, err := p.partition.store.Holders(p.partition.queue, p.from)
 	for _, id := range holders {
 		if node, ok := near[id]; ok {
-			p.start, p.end, p.stable, p.preferred = b.Start, b.End, b.Stable, int32(node)
+			p.start = b.Start
+			p.end = b.End
+			p.stable = b.Stable
+			p.preferred = int32(node)
 			return true, nil
 		}
 	}

@@ -127,7 +127,9 @@ func (x *fetch) filterOfMember(
 		if time.Since(c.since) < membershipTimeout {
 			return "", false
 		}
-		expression, ambiguous, problem = "", true, "a group coordinator is unavailable"
+		expression = ""
+		ambiguous = true
+		problem = "a group coordinator is unavailable"
 	}
 	if ambiguous && !c.warned {
 		c.warned = true

@@ -26,7 +26,9 @@ func (x *fetch) convertNext(ctx context.Context, p *fetchPartition, next message
 		got, err := p.partition.store.Read(ctx, p.partition.queue, next,
 			rocketcore.ReadOptions{MaxBytes: limit, MinOne: true, Isolation: x.isolation, Loaded: x.loaded})
 		if errors.Is(err, rocketcore.ErrLoading) {
-			x.loading, p.records, p.bytes = true, 0, 0
+			x.loading = true
+			p.records = 0
+			p.bytes = 0
 			return 0, nil
 		}
 		if err != nil {

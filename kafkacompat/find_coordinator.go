@@ -38,7 +38,8 @@ func (f *Front) findCoordinator(ctx context.Context, r *kafka.Request) (kafka.Re
 	if req.CoordinatorType == groupCoordinator {
 		f.ensureOffsetsTopic(ctx)
 	}
-	img, listener := f.svc.Image(), r.Conn.Listener()
+	img := f.svc.Image()
+	listener := r.Conn.Listener()
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	if req.Version < 4 {
 		c := coordinatorOf(img, req, req.CoordinatorKey, listener)
@@ -46,7 +47,9 @@ func (f *Front) findCoordinator(ctx context.Context, r *kafka.Request) (kafka.Re
 			c.ErrorCode = transactionalIDAuthorizationFailed
 		}
 		resp.ErrorCode, resp.ErrorMessage = c.ErrorCode, c.ErrorMessage
-		resp.NodeID, resp.Host, resp.Port = c.NodeID, c.Host, c.Port
+		resp.NodeID = c.NodeID
+		resp.Host = c.Host
+		resp.Port = c.Port
 		return resp, ctx.Err()
 	}
 	for _, key := range req.CoordinatorKeys {

@@ -63,7 +63,9 @@ func partitionLag(p lag.Position, l *lag.Lag, now int64) kafka.PartitionLag {
 	}
 	if l != nil {
 		out.Committed, out.End = int64(l.Offset), int64(l.End)
-		out.Lag, out.LagMs, out.Skipped = l.Behind, lag.Age(l.Since, now), l.Skipped
+		out.Lag = l.Behind
+		out.LagMs = lag.Age(l.Since, now)
+		out.Skipped = l.Skipped
 	}
 	if p.IsAdded() {
 		out.Committed, out.Metadata = -1, ""

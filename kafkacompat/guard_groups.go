@@ -156,8 +156,9 @@ func guardConsumerGroupDescribe(a *accessChecker, r *kafka.Request) ruling {
 			if g.ErrorCode == none && !a.canDescribeAssignments(g.Members) {
 				name := g.Group
 				*g = kmsg.NewConsumerGroupDescribeResponseGroup()
-				g.Group, g.ErrorCode, g.Members = name, topicAuthorizationFailed,
-					[]kmsg.ConsumerGroupDescribeResponseGroupMember{}
+				g.Group = name
+				g.ErrorCode = topicAuthorizationFailed
+				g.Members = []kmsg.ConsumerGroupDescribeResponseGroupMember{}
 				g.ErrorMessage = new(hasHiddenTopics)
 			}
 			for j := range g.Members {

@@ -54,8 +54,10 @@ func guardShareGroupDescribe(a *accessChecker, r *kafka.Request) ruling {
 			if g.ErrorCode == none && slices.ContainsFunc(g.Members, hidden) {
 				name := g.GroupID
 				*g = kmsg.NewShareGroupDescribeResponseGroup()
-				g.GroupID, g.ErrorCode, g.ErrorMessage, g.Members = name, topicAuthorizationFailed,
-					new(hasHiddenTopics), []kmsg.ShareGroupDescribeResponseGroupMember{}
+				g.GroupID = name
+				g.ErrorCode = topicAuthorizationFailed
+				g.ErrorMessage = new(hasHiddenTopics)
+				g.Members = []kmsg.ShareGroupDescribeResponseGroupMember{}
 			}
 			for j := range g.Members {
 				g.Members[j].SubscribedTopicNames = a.omitHiddenTopics(g.Members[j].SubscribedTopicNames)

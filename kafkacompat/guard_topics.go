@@ -109,8 +109,10 @@ func guardCreateTopics(a *accessChecker, r *kafka.Request) ruling {
 		for i := range resp.Topics {
 			if t := &resp.Topics[i]; t.ErrorCode == none &&
 				!a.authorizeSilently(image.DescribeConfigs, image.TopicResource, t.Topic) {
-				t.ConfigErrorCode, t.Configs, t.NumPartitions, t.ReplicationFactor = topicAuthorizationFailed, nil, -1,
-					-1
+				t.ConfigErrorCode = topicAuthorizationFailed
+				t.Configs = nil
+				t.NumPartitions = -1
+				t.ReplicationFactor = -1
 			}
 		}
 		for i := range denied.Len() {
@@ -129,7 +131,10 @@ func guardDeleteTopics(a *accessChecker, r *kafka.Request) ruling {
 	var denied []kmsg.DeleteTopicsResponseTopic
 	deny := func(name *string, id image.UUID) {
 		out := kmsg.NewDeleteTopicsResponseTopic()
-		out.Topic, out.TopicID, out.ErrorCode, out.ErrorMessage = name, id, topicAuthorizationFailed, new(notAllowed)
+		out.Topic = name
+		out.TopicID = id
+		out.ErrorCode = topicAuthorizationFailed
+		out.ErrorMessage = new(notAllowed)
 		denied = append(denied, out)
 	}
 	req.TopicNames = slices.DeleteFunc(req.TopicNames, func(name string) bool {

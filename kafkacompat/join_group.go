@@ -26,7 +26,9 @@ func (f *Front) joinGroup(r *kafka.Request) kafka.Reply {
 		return kafka.Now(joinGroupResponse(req.Version, group.Joined{Err: err, Member: req.MemberID}))
 	}
 	future := host.Join(joinOf(r, req))
-	version, member, draining := req.Version, req.MemberID, r.Conn.Draining()
+	version := req.Version
+	member := req.MemberID
+	draining := r.Conn.Draining()
 	r.Body = nil // the wait may be long
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		began := time.Now()
@@ -72,7 +74,9 @@ func joinGroupResponse(version int16, j group.Joined) *kmsg.JoinGroupResponse {
 		resp.ErrorCode = coordinatorCode(j.Err)
 		return resp
 	}
-	resp.Generation, resp.LeaderID, resp.SkipAssignment = j.Generation, j.Leader, j.Skip
+	resp.Generation = j.Generation
+	resp.LeaderID = j.Leader
+	resp.SkipAssignment = j.Skip
 	resp.ProtocolType, resp.Protocol = &j.ProtocolType, &j.Protocol
 	resp.Members = make([]kmsg.JoinGroupResponseMember, len(j.Members))
 	for i, m := range j.Members {

@@ -50,7 +50,10 @@ func (f *Front) listOffsets(ctx context.Context, r *kafka.Request) (kafka.Respon
 		for j := range requested.Partitions {
 			p := &requested.Partitions[j]
 			part := kmsg.NewListOffsetsResponseTopicPartition()
-			part.Partition, part.Offset, part.Timestamp, part.LeaderEpoch = p.Partition, -1, -1, -1
+			part.Partition = p.Partition
+			part.Offset = -1
+			part.Timestamp = -1
+			part.LeaderEpoch = -1
 			err := topicErr
 			if err == nil && twice[topicPartition{requested.Topic, p.Partition}] {
 				err = faultf(invalidRequest, "duplicate partition %d of %q in request", p.Partition, requested.Topic)

@@ -50,7 +50,9 @@ func (f *Front) listTransactions(r *kafka.Request) kafka.Reply {
 		}
 		for _, l := range listed {
 			out := kmsg.NewListTransactionsResponseTransactionState()
-			out.TransactionalID, out.ProducerID, out.TransactionState = l.ID, l.Producer.ID, l.State.String()
+			out.TransactionalID = l.ID
+			out.ProducerID = l.Producer.ID
+			out.TransactionState = l.State.String()
 			resp.TransactionStates = append(resp.TransactionStates, out)
 		}
 	}

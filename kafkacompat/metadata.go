@@ -219,7 +219,9 @@ func (b *metadataBuilder) requestedTopic(requested *kmsg.MetadataRequestTopic) k
 		err = faultf(unknownTopicID, "topic %q has no valid Kafka name", topic.Name)
 	}
 	out := kmsg.NewMetadataResponseTopic()
-	out.ErrorCode, out.Topic, out.TopicID = codeOf(err), requested.Topic, requested.TopicID
+	out.ErrorCode = codeOf(err)
+	out.Topic = requested.Topic
+	out.TopicID = requested.TopicID
 	if out.Topic == nil && b.version < 12 {
 		out.Topic = new(string) // not nullable before version 12
 	}
@@ -228,7 +230,9 @@ func (b *metadataBuilder) requestedTopic(requested *kmsg.MetadataRequestTopic) k
 
 func (b *metadataBuilder) topic(t *image.Topic, name string) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
-	out.Topic, out.TopicID, out.IsInternal = &name, t.ID, t.Internal
+	out.Topic = &name
+	out.TopicID = t.ID
+	out.IsInternal = t.Internal
 	if b.operations {
 		out.AuthorizedOperations = topicOperations
 	}
@@ -242,7 +246,9 @@ func (b *metadataBuilder) topic(t *image.Topic, name string) kmsg.MetadataRespon
 // partition fills in one partition entry.
 func (b *metadataBuilder) partition(out *kmsg.MetadataResponseTopicPartition, t *image.Topic, number int32) {
 	out.Default()
-	out.Partition, out.Leader, out.ErrorCode = number, -1, leaderNotAvailable
+	out.Partition = number
+	out.Leader = -1
+	out.ErrorCode = leaderNotAvailable
 	p, ok := route.PartitionOf(b.img, t, number)
 	if !ok {
 		return

@@ -26,7 +26,9 @@ func (f *Front) offsetForLeaderEpoch(ctx context.Context, r *kafka.Request) (kaf
 		for j := range req.Topics[i].Partitions {
 			requested := &req.Topics[i].Partitions[j]
 			part := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			part.Partition, part.LeaderEpoch, part.EndOffset = requested.Partition, -1, -1
+			part.Partition = requested.Partition
+			part.LeaderEpoch = -1
+			part.EndOffset = -1
 			err := topicErr
 			if err == nil {
 				err = f.fillEndOfEpoch(ctx, img, topic, requested, &part, &barriers)

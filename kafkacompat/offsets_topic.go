@@ -28,7 +28,8 @@ const offsetsTopicTimeout = 3 * time.Second
 // disconnects meanwhile. A failure is logged, and the next FindCoordinator retries.
 func (f *Front) ensureOffsetsTopic(ctx context.Context) {
 	img := f.svc.Image()
-	t, lacking := route.ResolveKafka(img, offsetsTopic).Topic, shardsWithoutOffsets(img)
+	t := route.ResolveKafka(img, offsetsTopic).Topic
+	lacking := shardsWithoutOffsets(img)
 	ok := t != nil
 	if ok && (lacking == 0 || !controller.PerBroker(img)) { // older nodes would not place one partition per shard
 		return
@@ -137,7 +138,9 @@ func (g *groupLogs) attach(p *partition) {
 func (x *fetch) readGroups(ctx context.Context, p *fetchPartition) error {
 	log := p.partition.groups
 	end, seen := log.End()
-	p.start, p.end, p.seen = 0, message.Offset(end), message.Offset(seen)
+	p.start = 0
+	p.end = message.Offset(end)
+	p.seen = message.Offset(seen)
 	if p.from < 0 || int64(p.from) > maxGroupLogOffset(&p.partition) {
 		return fmt.Errorf("offset %d of topic %q is outside the range 0 to %d: %w", p.from, offsetsTopic, p.end,
 			rocketcore.ErrOffsetOutOfRange)

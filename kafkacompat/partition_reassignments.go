@@ -30,7 +30,8 @@ func (f *Front) alterPartitionReassignments(ctx context.Context, r *kafka.Reques
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(max(req.TimeoutMillis, 1))*time.Millisecond)
 	defer cancel()
 	if served, err := f.servePlacement(ctx, r, &req.UnknownTags, &resp.UnknownTags, true); served {
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+		resp.ErrorCode = codeOf(err)
+		resp.ErrorMessage = errorMessage(err)
 		return resp, nil
 	}
 	// The moves begin after all partitions are checked, because a later one may conflict with an earlier one.
@@ -124,7 +125,8 @@ func (f *Front) listPartitionReassignments(ctx context.Context, r *kafka.Request
 		err = f.svc.Barrier(ctx)
 	}
 	if served || err != nil {
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+		resp.ErrorCode = codeOf(err)
+		resp.ErrorMessage = errorMessage(err)
 		return resp, nil
 	}
 	img := f.svc.Image()
@@ -136,7 +138,8 @@ func (f *Front) listPartitionReassignments(ctx context.Context, r *kafka.Request
 			if from == nil || !wanted(number) {
 				continue
 			}
-			nodes, before := convertIDs[int32](to), convertIDs[int32](from)
+			nodes := convertIDs[int32](to)
+			before := convertIDs[int32](from)
 			removing := missing(before, nodes)
 			out.Partitions = append(out.Partitions, kmsg.ListPartitionReassignmentsResponseTopicPartition{
 				Partition: number, Replicas: slices.Concat(nodes, removing),

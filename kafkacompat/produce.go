@@ -222,7 +222,10 @@ func (f *Front) produceResponse(
 	}
 	for _, node := range leaders.nodes {
 		b := kmsg.NewProduceResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack = node.id, node.address.Host, int32(node.address.Port), node.rack
+		b.NodeID = node.id
+		b.Host = node.address.Host
+		b.Port = int32(node.address.Port)
+		b.Rack = node.rack
 		resp.Brokers = append(resp.Brokers, b)
 	}
 	return resp
@@ -253,8 +256,11 @@ func (f *Front) finishAppend(
 		route.AwaitHandover(ctx, a.partition.store, a.partition.queue)
 	}
 	f.logAppendError(r, a, part.Partition, err)
-	part.ErrorCode, part.ErrorMessage = codeForVersion(r.Version, storageErrorInProduce, codeOf(err)), errorMessage(err)
-	part.BaseOffset, part.LogAppendTime, part.LogStartOffset = -1, -1, a.logStartForError(err)
+	part.ErrorCode = codeForVersion(r.Version, storageErrorInProduce, codeOf(err))
+	part.ErrorMessage = errorMessage(err)
+	part.BaseOffset = -1
+	part.LogAppendTime = -1
+	part.LogStartOffset = a.logStartForError(err)
 	if records := (*message.RecordsError)(nil); errors.As(err, &records) {
 		for _, bad := range records.Records {
 			e := kmsg.NewProduceResponseTopicPartitionErrorRecord()

@@ -21,7 +21,8 @@ func (f *Front) addRaftVoter(ctx context.Context, r *kafka.Request) (kafka.Respo
 	defer cancel()
 	err := f.changeVoter(ctx, req.ClusterID, req.VoterID, req.VoterDirectoryID, true)
 	resp := kmsg.NewPtrAddRaftVoterResponse()
-	resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+	resp.ErrorCode = codeOf(err)
+	resp.ErrorMessage = errorMessage(err)
 	return resp, nil
 }
 
@@ -35,7 +36,8 @@ func (f *Front) removeRaftVoter(ctx context.Context, r *kafka.Request) (kafka.Re
 	defer cancel()
 	err := f.changeVoter(ctx, req.ClusterID, req.VoterID, req.VoterDirectoryID, false)
 	resp := kmsg.NewPtrRemoveRaftVoterResponse()
-	resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+	resp.ErrorCode = codeOf(err)
+	resp.ErrorMessage = errorMessage(err)
 	return resp, nil
 }
 
@@ -70,6 +72,7 @@ func (f *Front) unregisterBroker(ctx context.Context, r *kafka.Request) (kafka.R
 	defer cancel()
 	_, err := f.svc.Propose(ctx, &controller.RemoveNode{Node: image.NodeID(req.BrokerID)})
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
-	resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+	resp.ErrorCode = codeOf(err)
+	resp.ErrorMessage = errorMessage(err)
 	return resp, nil
 }

@@ -22,11 +22,13 @@ func (f *Front) saslHandshake(r *kafka.Request) kafka.Reply {
 }
 
 func (f *Front) saslAuthenticate(r *kafka.Request) kafka.Reply {
-	resp, err := kmsg.NewPtrSASLAuthenticateResponse(), faultf(illegalSASLState,
+	resp := kmsg.NewPtrSASLAuthenticateResponse()
+	err := faultf(illegalSASLState,
 		"SASL is not enabled on this listener; set the client's security protocol to PLAINTEXT")
 	if r.Conn.RequiresAuth() {
 		err = faultf(illegalSASLState, "client is already authenticated")
 	}
-	resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+	resp.ErrorCode = codeOf(err)
+	resp.ErrorMessage = errorMessage(err)
 	return kafka.Now(resp)
 }

@@ -87,7 +87,8 @@ func (f *Front) shareAcknowledge(r *kafka.Request) kafka.Reply {
 		err = f.shares.Acknowledge(key, req.ShareSessionEpoch)
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+		resp.ErrorCode = codeOf(err)
+		resp.ErrorMessage = errorMessage(err)
 		return kafka.Now(resp)
 	}
 	var all []partitionAcks
@@ -110,7 +111,9 @@ func (f *Front) shareAcknowledge(r *kafka.Request) kafka.Reply {
 				resp.Topics = append(resp.Topics, kmsg.ShareAcknowledgeResponseTopic{TopicID: a.topic})
 			}
 			out := kmsg.NewShareAcknowledgeResponseTopicPartition()
-			out.Partition, out.ErrorCode, out.ErrorMessage = a.number, readCode(a.err), errorMessage(a.err)
+			out.Partition = a.number
+			out.ErrorCode = readCode(a.err)
+			out.ErrorMessage = errorMessage(a.err)
 			if out.ErrorCode == notLeaderOrFollower {
 				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = hints.of(&a.partition)
 			}
@@ -306,7 +309,9 @@ func settlement(kind int8, rules *shareRules) (rocketcore.Acknowledgement, error
 // (KAFKA-19972), so that a record that makes its consumers crash or close becomes a dead letter.
 func (m *shareMember) closeSession(ctx context.Context, opened uint64) {
 	f, key := m.front, m.key
-	img, holder, limit := f.svc.Image(), shareHolder(key.Member), f.shareRules(key.Group).deliveries
+	img := f.svc.Image()
+	holder := shareHolder(key.Member)
+	limit := f.shareRules(key.Group).deliveries
 	for _, q := range f.shares.Close(key, opened) {
 		topic, err := topicWithID(img, image.UUID(q.Topic))
 		if err != nil {

@@ -35,11 +35,16 @@ func (x *shareFetch) acquire(ctx context.Context, draining <-chan struct{}) {
 func (x *shareFetch) Sources(ctx context.Context) (sources []*lease.Source, _ error) {
 	svc := x.front.svc
 	img, partitions := svc.Image(), map[*lease.Source]*partition{}
-	x.metadata, x.readable, x.records, x.bytes = img.Version(), x.readable[:0], 0, 0
+	x.metadata = img.Version()
+	x.readable = x.readable[:0]
+	x.records = 0
+	x.bytes = 0
 	x.budget.Settle(0)
 	for i := range x.parts {
 		p := &x.parts[i]
-		p.batches, p.acquired, p.last = p.batches[:0], nil, -1
+		p.batches = p.batches[:0]
+		p.acquired = nil
+		p.last = -1
 		switch p.partition, p.err = x.partitionOf(img, image.UUID(p.queue.Topic), p.queue.Number); {
 		case p.err != nil:
 		case p.partition.groups != nil:

@@ -65,7 +65,8 @@ func (f *Front) shareFetch(r *kafka.Request) kafka.Reply {
 	x, err := f.newShareFetch(r, req)
 	if err != nil {
 		resp := kmsg.NewPtrShareFetchResponse()
-		resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+		resp.ErrorCode = codeOf(err)
+		resp.ErrorMessage = errorMessage(err)
 		if resp.ErrorCode != shareSessionLimitReached {
 			return kafka.Now(resp)
 		}
@@ -190,7 +191,8 @@ func (x *shareFetch) response() *kmsg.ShareFetchResponse {
 			continue
 		}
 		out := entryFor(p.queue)
-		out.ErrorCode, out.ErrorMessage = readCode(p.err), errorMessage(p.err)
+		out.ErrorCode = readCode(p.err)
+		out.ErrorMessage = errorMessage(p.err)
 		if p.err != nil {
 			if out.ErrorCode == notLeaderOrFollower {
 				out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = hints.of(&p.partition)
@@ -202,7 +204,8 @@ func (x *shareFetch) response() *kmsg.ShareFetchResponse {
 	for i := range x.acks {
 		a := &x.acks[i]
 		out := entryFor(a.queue())
-		out.AcknowledgeErrorCode, out.AcknowledgeErrorMessage = readCode(a.err), errorMessage(a.err)
+		out.AcknowledgeErrorCode = readCode(a.err)
+		out.AcknowledgeErrorMessage = errorMessage(a.err)
 		if out.AcknowledgeErrorCode == notLeaderOrFollower {
 			out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = hints.of(&a.partition)
 		}
@@ -254,5 +257,7 @@ func (a *shareFetchResponse) Release() {
 	for i := range a.parts {
 		a.parts[i].memory.Release()
 	}
-	a.reserved, a.encoded, a.parts = 0, nil, nil
+	a.reserved = 0
+	a.encoded = nil
+	a.parts = nil
 }

@@ -29,14 +29,22 @@ func (f *Front) shareGroupDescribe(r *kafka.Request) kafka.Reply {
 // describeShareGroup converts a consumer group description to the share group format.
 func (f *Front) describeShareGroup(name string, img *image.Image) kmsg.ShareGroupDescribeResponseGroup {
 	d, out := f.describeConsumerGroup(name, shareKind, img), kmsg.NewShareGroupDescribeResponseGroup()
-	out.GroupID, out.ErrorCode, out.ErrorMessage = name, d.ErrorCode, d.ErrorMessage
-	out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.Assignor = d.State, d.Epoch, d.AssignmentEpoch,
-		d.AssignorName
+	out.GroupID = name
+	out.ErrorCode = d.ErrorCode
+	out.ErrorMessage = d.ErrorMessage
+	out.GroupState = d.State
+	out.GroupEpoch = d.Epoch
+	out.AssignmentEpoch = d.AssignmentEpoch
+	out.Assignor = d.AssignorName
 	out.Members = make([]kmsg.ShareGroupDescribeResponseGroupMember, len(d.Members))
 	for i := range d.Members {
 		from, m := &d.Members[i], &out.Members[i]
-		m.MemberID, m.RackID, m.MemberEpoch = from.MemberID, from.RackID, from.MemberEpoch
-		m.ClientID, m.ClientHost, m.SubscribedTopicNames = from.ClientID, from.ClientHost, from.SubscribedTopics
+		m.MemberID = from.MemberID
+		m.RackID = from.RackID
+		m.MemberEpoch = from.MemberEpoch
+		m.ClientID = from.ClientID
+		m.ClientHost = from.ClientHost
+		m.SubscribedTopicNames = from.SubscribedTopics
 		for _, t := range from.Assignment.TopicPartitions {
 			m.Assignment.TopicPartitions = append(m.Assignment.TopicPartitions,
 				kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition(t))

@@ -58,8 +58,9 @@ func (f *Front) shareCoordinator(req *kmsg.ShareGroupHeartbeatRequest) (*group.H
 func shareHeartbeatResponse(h group.HeartbeatResult) *kmsg.ShareGroupHeartbeatResponse {
 	from, resp := consumerHeartbeatResponse(h), kmsg.NewPtrShareGroupHeartbeatResponse()
 	resp.ErrorCode, resp.ErrorMessage = from.ErrorCode, from.ErrorMessage
-	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = from.MemberID, from.MemberEpoch,
-		from.HeartbeatIntervalMillis
+	resp.MemberID = from.MemberID
+	resp.MemberEpoch = from.MemberEpoch
+	resp.HeartbeatIntervalMillis = from.HeartbeatIntervalMillis
 	if from.Assignment != nil {
 		resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
 		for _, t := range from.Assignment.Topics {

@@ -35,7 +35,8 @@ func (f *Front) syncGroup(r *kafka.Request) kafka.Reply {
 		// Copy the bytes: the group outlives the request's frame.
 		s.Assignments[i] = group.Assignment{Member: a.MemberID, Bytes: bytes.Clone(a.MemberAssignment)}
 	}
-	future, draining := host.Sync(s), r.Conn.Draining()
+	future := host.Sync(s)
+	draining := r.Conn.Draining()
 	r.Body = nil // the wait may be long
 	return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
 		began := time.Now()
@@ -55,7 +56,8 @@ func syncGroupResponse(s group.Synced) *kmsg.SyncGroupResponse {
 		resp.ErrorCode = coordinatorCode(s.Err)
 		return resp
 	}
-	resp.ProtocolType, resp.Protocol = orNull(s.ProtocolType), orNull(s.Protocol)
+	resp.ProtocolType = orNull(s.ProtocolType)
+	resp.Protocol = orNull(s.Protocol)
 	if s.Assignment != nil {
 		resp.MemberAssignment = s.Assignment
 	}

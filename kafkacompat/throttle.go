@@ -33,7 +33,8 @@ func (f *Front) throttle(handle kafka.Handler) kafka.Handler {
 		}
 		debt, produced := meter.Debt(controller.RequestPercentage), 0
 		if req, ok := r.Body.(*kmsg.ProduceRequest); ok {
-			debt, produced = max(debt, meter.Debt(controller.ProducerByteRate)), recordBytes(req)
+			debt = max(debt, meter.Debt(controller.ProducerByteRate))
+			produced = recordBytes(req)
 		}
 		rejectsSince, mutates := quotaErrorSince[kmsg.Key(r.Key)]
 		// Metadata reports a topic that was not auto-created as unknown, and the client asks again.
@@ -102,7 +103,9 @@ func recordBytes(r *kmsg.ProduceRequest) (bytes int) {
 func (x *fetch) admit(got *rocketcore.ReadResult, from message.Offset) {
 	for i := range got.Batches {
 		if !x.budget.Take(len(got.Batches[i].Batch)) {
-			x.urgent, got.Batches, got.Next = true, got.Batches[:i], from
+			x.urgent = true
+			got.Batches = got.Batches[:i]
+			got.Next = from
 			return
 		}
 		from = got.Batches[i].End()

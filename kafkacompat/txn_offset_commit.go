@@ -39,7 +39,10 @@ func plainCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	if req.Version >= 6 {
 		out.Version = 10
 	}
-	out.Group, out.MemberID, out.InstanceID, out.Generation = req.Group, req.MemberID, req.InstanceID, req.Generation
+	out.Group = req.Group
+	out.MemberID = req.MemberID
+	out.InstanceID = req.InstanceID
+	out.Generation = req.Generation
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetCommitRequestTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {

@@ -75,7 +75,8 @@ func (f *Front) updateFeatures(ctx context.Context, r *kafka.Request) (kafka.Res
 		defer cancel()
 		err = f.raiseFeatureLevel(ctx, req.ValidateOnly)
 	}
-	resp.ErrorCode, resp.ErrorMessage = codeOf(err), errorMessage(err)
+	resp.ErrorCode = codeOf(err)
+	resp.ErrorMessage = errorMessage(err)
 	if err == nil && req.Version < 2 {
 		for _, u := range req.FeatureUpdates {
 			resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature})

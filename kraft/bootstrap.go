@@ -370,7 +370,9 @@ func resolveCluster(
 // founder.
 func (n *Node) saveMembership(c introduction, replica raftlog.ReplicaID) error {
 	id := n.Identity()
-	id.ClusterID, id.Founders, id.Bare = c.Cluster, c.Founders, c.Bare
+	id.ClusterID = c.Cluster
+	id.Founders = c.Founders
+	id.Bare = c.Bare
 	if id.ClusterID == "" {
 		id.ClusterID = cmp.Or(n.cfg.ClusterID, n.cfg.NewClusterID)
 		if id.ClusterID == "" {

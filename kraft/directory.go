@@ -88,8 +88,9 @@ func makeDirectory(cfg *Config) (Identity, error) {
 		id.Directory = p.Directory
 	}
 	if cfg.alone() {
-		id.ClusterID, id.MetadataReplica, id.Bare = cmp.Or(cfg.ClusterID, cfg.NewClusterID), 1,
-			cfg.Role == image.ControllerRole
+		id.ClusterID = cmp.Or(cfg.ClusterID, cfg.NewClusterID)
+		id.MetadataReplica = 1
+		id.Bare = cfg.Role == image.ControllerRole
 		if id.ClusterID == "" {
 			cluster, err := newID(cfg.Rand)
 			if err != nil {

@@ -154,7 +154,10 @@ func (n *Node) handleProposal(ctx context.Context, b []byte) ([]byte, error) {
 	if len(b) < 2+markBytes {
 		return nil, errors.New("truncated proposal")
 	}
-	kind, version, mark, data := b[0], b[1], b[2:2+markBytes], b[2+markBytes:]
+	kind := b[0]
+	version := b[1]
+	mark := b[2 : 2+markBytes]
+	data := b[2+markBytes:]
 	if _, err := controller.DecodeCommand(kind, version, data); err != nil {
 		return nil, err
 	}

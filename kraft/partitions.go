@@ -277,7 +277,8 @@ func (n *Node) reportPartitions(r *placement.Report, img *image.Image, usage usa
 		}
 	}
 	c := usage.loaded(n.partitions(img))
-	r.PartitionSkew, r.PartitionBalancer = placement.PartitionSkew(c), usage.partitionBalancer()
+	r.PartitionSkew = placement.PartitionSkew(c)
+	r.PartitionBalancer = usage.partitionBalancer()
 	r.ExcessShards = placement.Excess(c, n.neededShards(img))
 	for i := range c.Shards {
 		s := &c.Shards[i]

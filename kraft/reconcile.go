@@ -150,7 +150,8 @@ type balancer struct {
 
 // balance starts the next optional move when the cluster has been stable for the policy's interval.
 func (n *Node) balance(ctx context.Context, b *balancer) error {
-	img, policy := n.Image(), n.cfg.Policy()
+	img := n.Image()
+	policy := n.cfg.Policy()
 	c := n.cluster(img)
 	switch {
 	case !policy.Balance || n.balancerPaused(img, c) != "":

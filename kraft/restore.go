@@ -92,7 +92,11 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 		next.Replicas = []image.Replica{{Node: r.Node, ID: s.NextReplica}}
 		next.NextReplica++
 		next.Version++
-		next.Settled, next.Retiring, next.Before, next.Behind, next.Leader = next.Version, nil, nil, nil, image.NoNode
+		next.Settled = next.Version
+		next.Retiring = nil
+		next.Before = nil
+		next.Behind = nil
+		next.Leader = image.NoNode
 		next.Pinned = false
 		changes = append(changes, &next)
 		shards = append(shards, RestoredShard{
@@ -104,7 +108,9 @@ func (r *Restoration) Read() ([]RestoredShard, error) {
 		return nil, err
 	}
 	r.img = r.img.At(m.img.Version())
-	r.state.Index, r.state.Term, r.state.Time = c.at.Index, c.at.Term, c.at.Time
+	r.state.Index = c.at.Index
+	r.state.Term = c.at.Term
+	r.state.Time = c.at.Time
 	return shards, nil
 }
 

@@ -110,7 +110,8 @@ func reportSlots(img *image.Image, r *placement.Report) {
 		r.Nodes[i].Slots = byNode[r.Nodes[i].ID]
 	}
 	for _, m := range planSlots(img) {
-		from, to := name(m.Slot.Shard), name(m.To)
+		from := name(m.Slot.Shard)
+		to := name(m.To)
 		i := slices.IndexFunc(r.SlotMoves, func(o placement.SlotMoveReport) bool {
 			return o.From == from && o.To == to
 		})

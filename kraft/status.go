@@ -92,7 +92,8 @@ type replica struct {
 
 // replicas returns all replicas, in the order of their admission.
 func (n *Node) replicas() (all []replica) {
-	s, progress := n.log.Status(), n.log.Progress()
+	s := n.log.Status()
+	progress := n.log.Progress()
 	desired, known := n.Image().Quorum()
 	ids := slices.Concat(s.Voters, s.Learners)
 	wantsVote := map[raftlog.ReplicaID]bool{}

@@ -68,7 +68,8 @@ func (n *Node) upgradeAge() time.Duration {
 
 // beginUpgrade returns the identity of a new start, with the cluster's feature level and the time of the upgrade.
 func (n *Node) beginUpgrade(id Identity) Identity {
-	level, now := n.Image().FeatureLevel(), n.wallClock()
+	level := n.Image().FeatureLevel()
+	now := n.wallClock()
 	id.FeatureLevel = max(id.FeatureLevel, recordedLevel(level))
 	if id.UpgradeLevel != n.cfg.maxLevel {
 		id.UpgradeLevel, id.UpgradeTime = 0, 0

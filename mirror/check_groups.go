@@ -135,7 +135,8 @@ func (c *comparison) checkGroupOffsets(g *groupCopy, t *comparedTopic, offsets [
 		}
 		f := g.finding("offsets", t, "differs in %d partitions of topic %q: in partition %d it is at %d at the "+
 			"source, and %s here", len(differing), t.Name, o.partition(), o.source, here)
-		f.Evidence, f.Temporary = evidenceOf(differing), o.reads || !o.isLocal() || t.lag(t.ends()) > 0
+		f.Evidence = evidenceOf(differing)
+		f.Temporary = o.reads || !o.isLocal() || t.lag(t.ends()) > 0
 		if name, ok := t.here.KafkaName(); ok && o.isLocal() && !o.members && o.here < o.wanted() {
 			f.Command = commandLine("group reset", g.Name,
 				fmt.Sprintf("--topic=%s:%d", name, o.partition()), fmt.Sprint("--to-offset=", o.wanted()))

@@ -95,7 +95,9 @@ func (*manager) checkOffsets(_ context.Context, c *comparison) {
 
 // addWait adds a finding that a promotion must wait for.
 func (c *comparison) addWait(f mirrorapi.Finding, command string) {
-	f.Temporary, f.Required, f.Command = true, true, command
+	f.Temporary = true
+	f.Required = true
+	f.Command = command
 	c.add(f)
 }
 
@@ -126,7 +128,9 @@ func (c *comparison) checkAvailable(t *comparedTopic) {
 
 // checkCopy reports why a topic that is being copied is not complete.
 func (c *comparison) checkCopy(t *comparedTopic) {
-	open, starting, missing := false, false, int64(0)
+	open := false
+	starting := false
+	missing := int64(0)
 	for i, p := range t.progress {
 		number, from := t.Partitions[i].Partition, t.from[i]
 		switch {
@@ -136,7 +140,9 @@ func (c *comparison) checkCopy(t *comparedTopic) {
 		case from == nil || from.End < 0: // other findings cover it
 		case p.Err != "":
 			f := t.finding("copy", "is not being copied in partition %d: %s", number, p.Err)
-			f.Temporary, f.Required, f.Command = !p.Denied, true, c.showPartitions(t)
+			f.Temporary = !p.Denied
+			f.Required = true
+			f.Command = c.showPartitions(t)
 			c.add(f)
 			return
 		default:

@@ -60,7 +60,8 @@ func (s *Service) servePositions(ctx context.Context, _ rpc.Origin, r *positions
 	if err := host.Barrier(ctx); err != nil {
 		return p, err
 	}
-	img, names := s.Image(), host.MemberTopics(r.Group)
+	img := s.Image()
+	names := host.MemberTopics(r.Group)
 	for _, consumer := range described.Consumers {
 		names = append(names, consumer.Topics...)
 	}

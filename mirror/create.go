@@ -180,8 +180,10 @@ func (s *Service) preflight(ctx context.Context, img *image.Image, m *image.Mirr
 		return nil, err
 	}
 	(&accessPlan{kept: map[uint64]bool{}}).addQuotas(img, access, &f)
-	p.ACLs, p.Quotas, p.Errors, p.Warnings = len(access.ACLs), len(access.Quotas), clipped(f.problems),
-		clipped(f.warnings)
+	p.ACLs = len(access.ACLs)
+	p.Quotas = len(access.Quotas)
+	p.Errors = clipped(f.problems)
+	p.Warnings = clipped(f.warnings)
 	return p, nil
 }
 
@@ -193,7 +195,9 @@ func (s *Service) checkCatalog(img *image.Image, m *image.Mirror, c *source.Cata
 	if problem := clusterProblem(img, m, c); problem != "" {
 		f.problemf("%s", problem)
 	}
-	found, replicas, sourceReplicas := map[string]bool{}, 0, 0
+	found := map[string]bool{}
+	replicas := 0
+	sourceReplicas := 0
 	for _, t := range c.Topics {
 		found[t.SourceName], sourceReplicas = true, max(sourceReplicas, t.Replicas)
 	}

@@ -259,7 +259,9 @@ func (g *manager) pairGroups(c *comparison, groups []source.Group) (copies []*gr
 		group := &groupCopy{Group: from}
 		for _, committed := range from.Offsets {
 			if o, ok := partitions[sourceQueue{committed.Topic, committed.Queue}]; ok {
-				o.source, o.metadata, o.acknowledged = committed.Offset, committed.Metadata, committed.Acknowledged
+				o.source = committed.Offset
+				o.metadata = committed.Metadata
+				o.acknowledged = committed.Acknowledged
 				group.offsets = append(group.offsets, &o)
 			}
 		}

@@ -287,7 +287,8 @@ func (g *manager) follow(ctx context.Context, c *comparison, seen *observation, 
 	for _, check := range checks {
 		check(g, ctx, c)
 	}
-	seen.Findings, seen.skipped = markAccepted(c.findings, g.acceptances()), sortedSkipped(c.catalog, c.skipped)
+	seen.Findings = markAccepted(c.findings, g.acceptances())
+	seen.skipped = sortedSkipped(c.catalog, c.skipped)
 	seen.Waiting = c.obstacles(seen.Findings, promoting)
 	if c.switching && len(seen.Waiting) == 0 {
 		if err := g.switchTopics(ctx, c, promoting, groupsErr == nil); err != nil {
@@ -348,7 +349,9 @@ func readCatalog(ctx context.Context, from source.Source, img *image.Image, m *i
 
 // noteEnds updates the last known end offsets, and finds the idle topics. The catalog was requested at the time asked.
 func (g *manager) noteEnds(c *comparison, seen *observation, asked time.Time) {
-	known, deleted, activities := map[string][]int64{}, map[string]bool{}, map[image.UUID]activity{}
+	known := map[string][]int64{}
+	deleted := map[string]bool{}
+	activities := map[image.UUID]activity{}
 	for _, t := range c.topics {
 		id := image.FormatUUID(t.TopicID)
 		t.lastEnds = t.ends()
@@ -363,7 +366,9 @@ func (g *manager) noteEnds(c *comparison, seen *observation, asked time.Time) {
 		}
 		activities[t.TopicID], t.idle = g.activity[t.TopicID].next(t, asked, time.Now())
 	}
-	seen.Ends, seen.Deleted, g.activity = known, deleted, activities
+	seen.Ends = known
+	seen.Deleted = deleted
+	g.activity = activities
 }
 
 // completePromotions marks switching topics as promoted once all their queues are writable.

@@ -51,7 +51,9 @@ const lateWriteInterval = 5 * time.Second
 // begin positions the cursor by the replicated state.
 func (p *partition) begin(ctx context.Context) (err error) {
 	store := p.copier.store
-	p.writer, p.dropped, p.sourceStart = nil, false, 0
+	p.writer = nil
+	p.dropped = false
+	p.sourceStart = 0
 	p.cursor = source.Cursor{
 		Topic: p.topic.SourceName, TopicID: p.topic.SourceID, Epoch: -1,
 		Queue: source.Queue{Broker: p.placed.Broker, Number: p.placed.Queue},
@@ -114,7 +116,9 @@ func (p *partition) take(ctx context.Context, chunk *source.Chunk) (bytes int, e
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.sourceEnd, p.verified, p.err = chunk.End, true, ""
+	p.sourceEnd = chunk.End
+	p.verified = true
+	p.err = ""
 	p.denied, p.produced = false, max(p.produced, chunk.Produced)
 	return bytes, nil
 }

@@ -62,7 +62,9 @@ func (s *Service) serveProgress(ctx context.Context, from rpc.Origin, r *mirrorR
 			if found, ok := s.readers.Load(q); ok {
 				reader := found.(*partition)
 				reader.mu.Lock()
-				p.SourceEnd, p.Verified, p.Err = reader.sourceEnd, reader.verified, reader.err
+				p.SourceEnd = reader.sourceEnd
+				p.Verified = reader.verified
+				p.Err = reader.err
 				p.Denied = reader.denied
 				if placed.Broker != "" {
 					p.Produced = new(reader.produced)

@@ -50,7 +50,9 @@ func (s *Service) sealRegistry(id image.UUID, in *mirrorapi.Registry) (out image
 		if given.User != "" {
 			return out, invalid("the schema registry takes a user or a token, not both")
 		}
-		given.User, given.Password, given.Mechanism = "token", in.Token, bearerMechanism
+		given.User = "token"
+		given.Password = in.Token
+		given.Mechanism = bearerMechanism
 	}
 	if out, err = s.sealSource(id, &given); err != nil {
 		return out, invalid("schema registry: %v", err)

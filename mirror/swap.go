@@ -61,7 +61,9 @@ func (s *Service) swap(
 		p.Topics = append(p.Topics,
 			mirrorapi.PlannedReversal{Name: t.Name, Partitions: t.Partitions, Offsets: t.Offsets, Change: t.Change})
 	}
-	p.Groups, p.Errors, p.Warnings = append(p.Groups, result.Groups...), result.Errors, result.Warnings
+	p.Groups = append(p.Groups, result.Groups...)
+	p.Errors = result.Errors
+	p.Warnings = result.Warnings
 	if _, ok := img.MirrorRegistry(m.Name); ok && r.Registry == nil {
 		p.Warnings = append(p.Warnings, "schemas are not copied to the source; give this cluster's registry with "+
 			"--schema-registry")

@@ -252,13 +252,15 @@ func compareChunk(chunk *source.Chunk, local recordReader, sparse bool, out *rec
 				}
 				at.Offset = max(at.Offset, start) // retention has deleted the others
 			}
-			here, there = recordsFrom(here, at.Offset), recordsFrom(there, at.Offset)
+			here = recordsFrom(here, at.Offset)
+			there = recordsFrom(there, at.Offset)
 			next := min(firstOffset(here, read), firstOffset(there, end))
 			if at.Offset < next || at.Offset >= min(read, end) {
 				at.Offset = max(at.Offset, min(next, end))
 				continue
 			}
-			a, b := recordAt(there, at.Offset), recordAt(here, at.Offset)
+			a := recordAt(there, at.Offset)
+			b := recordAt(here, at.Offset)
 			out.Difference = recordDifference(a, b, sparse)
 			if out.Difference == "" {
 				at.Offset++

@@ -64,7 +64,8 @@ func (f *Front) onAllShards(ctx context.Context, op cluster.Op) (results []clust
 	}
 	for _, wait := range waits {
 		result := wait(ctx)
-		results, err = append(results, result), cmp.Or(err, result.Err())
+		results = append(results, result)
+		err = cmp.Or(err, result.Err())
 	}
 	return results, err
 }

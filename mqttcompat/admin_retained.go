@@ -23,7 +23,8 @@ func (f *Front) Retained(
 	if !mqtt.ValidFilter(filter) {
 		return none, fault.New(fault.Invalid, "%q is not a valid topic filter", fault.Clip(filter))
 	}
-	l, view := f.layout(), f.svc.Guard.View(c)
+	l := f.layout()
+	view := f.svc.Guard.View(c)
 	hidden := func(topic string) bool { return !view.AllowsTopic(image.Read, topic) }
 	scan := cluster.Scan{Filter: filter, After: after, Dollar: true, Before: cluster.Positions{}, Visible: true}
 	for _, q := range l.partitions(slices.DeleteFunc(l.mapping.Topics(filter), hidden)) {

@@ -123,7 +123,9 @@ func (s *session) identify(p *mqtt.Connect, ack *mqtt.ConnAck) error {
 
 // negotiate sets the limits of the connection, and returns the session to claim.
 func (s *session) negotiate(p *mqtt.Connect, ack *mqtt.ConnAck) *cluster.Session {
-	o, given, granted := s.front.options(), &p.Properties, &ack.Properties
+	o := s.front.options()
+	given := &p.Properties
+	granted := &ack.Properties
 	s.window = min(int(cmp.Or(given.ReceiveMaximum, math.MaxUint16)), o.MaxInFlight)
 	s.maxAliases, s.terse = min(int(given.TopicAliasMaximum), maxTopicAliases), given.NoProblemInfo
 	s.maxIncoming, s.inbox.limit = o.MaxPacketBytes, math.MaxInt

@@ -99,7 +99,9 @@ func (s *session) offer(from *feed, m *publication, targets []target) {
 		if start, _ := sub.Starts.Of(m.Queue); sub.removed || m.Offset < start || sub.NoLocal && m.client == s.id {
 			continue
 		}
-		wanted, d.QoS, d.Retain = true, max(d.QoS, min(sub.QoS, m.qos)), d.Retain || sub.RetainAsPublished && m.retain
+		wanted = true
+		d.QoS = max(d.QoS, min(sub.QoS, m.qos))
+		d.Retain = d.Retain || sub.RetainAsPublished && m.retain
 		d.addID(sub)
 	}
 	switch {

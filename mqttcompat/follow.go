@@ -141,7 +141,8 @@ func (s *session) refresh() error {
 	}
 	s.mu.Unlock()
 
-	awaitFirsts, awaitEnds := s.locate(missing, nil, nil), s.locate(startsAt(detached, cluster.AtEnd), nil, nil)
+	awaitFirsts := s.locate(missing, nil, nil)
+	awaitEnds := s.locate(startsAt(detached, cluster.AtEnd), nil, nil)
 	firsts, err := awaitFirsts()
 	ends, endsErr := awaitEnds()
 	for _, wait := range joins {

@@ -63,7 +63,8 @@ func (f *Front) layout() *layout {
 	c := &f.layouts
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	img, o := f.svc.Image(), f.options()
+	img := f.svc.Image()
+	o := f.options()
 	if img == c.img && o == c.options {
 		return c.current
 	}
@@ -96,7 +97,8 @@ const maxRefreshing = 1024
 func (f *Front) watchLayout(ctx context.Context) {
 	slots := make(chan struct{}, maxRefreshing)
 	for followed := (*layout)(nil); ; {
-		configured, changed := f.layouts.configured.Next(), f.svc.Changed(f.svc.Image().Version())
+		configured := f.layouts.configured.Next()
+		changed := f.svc.Changed(f.svc.Image().Version())
 		if l := f.layout(); l != followed {
 			followed = l
 			for _, s := range f.allSessions() {

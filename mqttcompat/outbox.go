@@ -176,7 +176,8 @@ func (s *session) appendQueued(b []byte, waiting bool) []byte {
 	if len(s.queue) == 0 || s.throttled {
 		return b
 	}
-	budget, now := s.front.svc.Guard.KafkaBudget(&s.caller), s.front.nowMs()
+	budget := s.front.svc.Guard.KafkaBudget(&s.caller)
+	now := s.front.nowMs()
 	for len(s.queue) > 0 && len(b) < fillBytes {
 		d := s.queue[0]
 		if d.QoS == 0 && waiting || d.QoS > 0 && len(s.inFlight) >= s.window {
@@ -323,7 +324,9 @@ func (s *session) acknowledge(p *mqtt.Ack) error {
 	}
 	s.settle(d, leaseAccepted)
 	if p.Kind == mqtt.TypePubRec && !p.Reason.Failed() {
-		d.Released, d.sent, d.needsSave = true, false, s.requestSave()
+		d.Released = true
+		d.sent = false
+		d.needsSave = s.requestSave()
 	} else {
 		s.inFlight = slices.Delete(s.inFlight, i, i+1)
 		if len(s.inFlight) == 0 {

@@ -259,7 +259,10 @@ func (s *session) restore() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.restored, s.paused, s.stopped, s.saves.time = true, false, true, 0
+	s.restored = true
+	s.paused = false
+	s.stopped = true
+	s.saves.time = 0
 	s.flush()
 	return nil
 }

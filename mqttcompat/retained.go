@@ -25,13 +25,17 @@ type retainedScan struct {
 
 // queueRetained queues a page. It omits messages whose name a changed rule maps to another topic.
 func (s *session) queueRetained(r *retainedScan, page *cluster.Page) {
-	r.fetched, r.fetching, r.complete = page.Last, false, !page.More
+	r.fetched = page.Last
+	r.fetching = false
+	r.complete = !page.More
 	sub := s.subs[r.Filter]
 	for i := range page.Messages {
 		m := &page.Messages[i]
 		if topic, _ := s.layout.mapping.Map(m.Name); sub != nil && topic == s.layout.topicOf(m.Queue) {
 			d := &outgoing{publication: publicationOf(m.Position, topic, m.Name, &m.Record), retained: r}
-			d.QoS, d.Retain, r.queued = min(sub.QoS, d.publication.qos), true, r.queued+1
+			d.QoS = min(sub.QoS, d.publication.qos)
+			d.Retain = true
+			r.queued = r.queued + 1
 			d.addID(sub)
 			s.enqueue(d)
 		}
@@ -41,7 +45,9 @@ func (s *session) queueRetained(r *retainedScan, page *cluster.Page) {
 
 func (s *session) sentRetained(d *outgoing) {
 	r := d.retained
-	d.retained, r.After, r.queued = nil, d.publication.name, r.queued-1
+	d.retained = nil
+	r.After = d.publication.name
+	r.queued = r.queued - 1
 	s.finishRetained(r)
 }
 

@@ -268,7 +268,9 @@ func (s *session) end() {
 		c.release()
 	}
 	s.returnMessages()
-	s.cursors, s.queue, s.inFlight = nil, nil, nil
+	s.cursors = nil
+	s.queue = nil
+	s.inFlight = nil
 	owner := s.owner
 	if !s.front.cluster.Go(func(ctx context.Context) { s.storeEnd(ctx, owner, &update, groups) }) {
 		s.front.unregister(s)

@@ -152,7 +152,9 @@ func (s *session) checkSubscribe(p *mqtt.Subscribe) (*subscribing, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	request := &subscribing{ack: &mqtt.SubAck{Kind: mqtt.TypeSubAck, ID: p.ID}}
-	count, bytes, added := len(s.subs), 0, map[string]*subscription{}
+	count := len(s.subs)
+	bytes := 0
+	added := map[string]*subscription{}
 	for filter := range s.subs {
 		bytes += len(filter)
 	}
@@ -164,7 +166,8 @@ func (s *session) checkSubscribe(p *mqtt.Subscribe) (*subscribing, error) {
 			return nil, protocolError("a shared subscription cannot have the No Local option")
 		}
 		earlier := added[sub.Filter]
-		isNew, err := s.subs[sub.Filter] == nil && earlier == nil, s.checkSubscription(sub)
+		isNew := s.subs[sub.Filter] == nil && earlier == nil
+		err := s.checkSubscription(sub)
 		limit := s.front.options().MaxSubscriptions
 		if err == nil && isNew && (count >= limit || bytes+len(sub.Filter) > maxFiltersBytes) {
 			err = mqtt.Errorf(mqtt.QuotaExceeded, "a session can have %d subscriptions (mqtt.max.subscriptions) with "+

@@ -186,7 +186,9 @@ func Restore(cfg Config, term Term) error {
 	}
 	manifest, _ := newest.Manifest()
 	adopted, err := ckpt.AdoptAs(manifest, func(m *checkpoint.Meta) {
-		m.Replica, m.Members, m.Top = uint64(cfg.Replica), members, max(m.Top, uint64(cfg.Replica))
+		m.Replica = uint64(cfg.Replica)
+		m.Members = members
+		m.Top = max(m.Top, uint64(cfg.Replica))
 	})
 	if err != nil {
 		return err

@@ -150,7 +150,8 @@ func (h *host) updateFlow() {
 			return cmp.Or(cmp.Compare(a.level(), b.level()), cmp.Compare(b.window(), a.window()))
 		})
 		for _, r := range reports[:min(len(voters)/2, len(reports))] {
-			level, window = max(level, r.level()), min(window, r.window())
+			level = max(level, r.level())
+			window = min(window, r.window())
 		}
 	}
 	h.l.space.quorumLevel.Store(uint32(level))

@@ -124,7 +124,9 @@ func (in *inbox) setWindow(window, budget int64) {
 func (in *inbox) waitCapacity(ctx context.Context, budget int64) error {
 	for {
 		in.mu.Lock()
-		freed, full, closed := in.capacityFreed.Next(), in.full(budget), in.closed
+		freed := in.capacityFreed.Next()
+		full := in.full(budget)
+		closed := in.closed
 		in.mu.Unlock()
 		if closed != nil {
 			return closed
@@ -188,7 +190,11 @@ func (in *inbox) take() batch {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	b := batch{messages: in.messages, responses: in.responses, written: in.written, calls: in.calls}
-	in.messages, in.responses, in.written, in.calls, in.msgBytes = nil, nil, 0, nil, 0
+	in.messages = nil
+	in.responses = nil
+	in.written = 0
+	in.calls = nil
+	in.msgBytes = 0
 	return b
 }
 

@@ -25,7 +25,9 @@ func (o Options) Live() Live {
 
 // With returns a copy of o with the live options replaced by l.
 func (o Options) With(l Live) Options {
-	o.Flush, o.SegmentBytes, o.SnapshotBytesPerSecond = l.Flush, l.SegmentBytes, l.SnapshotBytesPerSecond
+	o.Flush = l.Flush
+	o.SegmentBytes = l.SegmentBytes
+	o.SnapshotBytesPerSecond = l.SnapshotBytesPerSecond
 	o.NoReadAhead, o.NoDirect = l.NoReadAhead, l.NoDirect
 	return o
 }

@@ -142,7 +142,9 @@ func decodeMessage(b []byte) (*incoming, error) {
 		f[i] = le.Uint64(b[3+8*i:])
 	}
 	at := 3 + 8*len(f)
-	context, snap, count := int(le.Uint32(b[at:])), int(le.Uint32(b[at+4:])), int(le.Uint32(b[at+8:]))
+	context := int(le.Uint32(b[at:]))
+	snap := int(le.Uint32(b[at+4:]))
+	count := int(le.Uint32(b[at+8:]))
 	at += 12
 	if count > maxPeerEntries || context > len(b) || snap > len(b) || at+context+snap+count*messageEntry+4 > len(b) {
 		return nil, fmt.Errorf("%w: field lengths exceed the message size of %d bytes", ErrBadMessage, len(b))
@@ -188,7 +190,10 @@ func decodeEntries(b []byte, head, body, count int) ([]*raftpb.Entry, []uint32, 
 	entries, sums := make([]*raftpb.Entry, count), make([]uint32, count)
 	for i := range entries {
 		h := b[head+i*messageEntry:]
-		index, term, length, crc := le.Uint64(h[1:]), le.Uint64(h[9:]), int(le.Uint32(h[17:])), le.Uint32(h[21:])
+		index := le.Uint64(h[1:])
+		term := le.Uint64(h[9:])
+		length := int(le.Uint32(h[17:]))
+		crc := le.Uint32(h[21:])
 		if length > len(b)-body {
 			return nil, nil, fmt.Errorf("%w: entry %d has length %d, but only %d bytes remain", ErrBadMessage, index,
 				length, len(b)-body)

@@ -139,7 +139,8 @@ func (l *Log) Compact(keep Index) error {
 
 // offerPacks pins the packs that precede the segments pinned by an offer.
 func (l *Log) offerPacks(o *offer) (files []snapshotFile) {
-	set, first := l.packs(), l.seg().Segments()[0].Sequence
+	set := l.packs()
+	first := l.seg().Segments()[0].Sequence
 	all, release := set.Pin()
 	o.release = append(o.release, release)
 	for _, p := range all {

@@ -169,7 +169,9 @@ func (l *Log) WaitCapacity(ctx context.Context) error {
 // bundles groups about RoundBytes of proposals into entries and returns the remaining proposals.
 func (l *Log) bundles(queue []*Ticket, now int64) (out []*bundle, rest []*Ticket) {
 	round := 0
-	first, bytes, weight := 0, 0, 0 // the small commands collected so far for the next entry
+	first := 0
+	bytes := 0
+	weight := 0 // the small commands collected so far for the next entry
 	flush := func(i int) {
 		if i > first {
 			sortLanes(queue[first:i])

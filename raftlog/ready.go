@@ -134,7 +134,11 @@ func (h *host) toStored(e *raftpb.Entry) segment.Entry {
 		return out
 	}
 	if p, ok := h.pending[entryKey{out.Index, out.Term}]; ok {
-		out.Payload, out.Time, out.CRC, out.HasCRC, out.Memory = p.gather(), p.time, p.crc, true, p.memory
+		out.Payload = p.gather()
+		out.Time = p.time
+		out.CRC = p.crc
+		out.HasCRC = true
+		out.Memory = p.memory
 		return out
 	}
 	if len(e.Data) > 0 {

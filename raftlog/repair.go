@@ -88,7 +88,8 @@ func (l *Log) patch(c Corruption, peers []*remote) {
 			return
 		}
 		l.logger.Info("segment repaired in place", "file", at.File, "position", at.Offset)
-		done, c.Err = at.Offset, l.confirm(nameInGeneration(c.File))
+		done = at.Offset
+		c.Err = l.confirm(nameInGeneration(c.File))
 	}
 }
 

@@ -145,8 +145,11 @@ func (a *applier) restore(c *checkpoint.Snapshot) error {
 		return fmt.Errorf("%w: snapshot %d restored to state hash %016x, expected %016x", ErrDiverged, c.Index, got,
 			c.Hash)
 	}
-	a.index, a.term, a.time, a.maxReplicaID, a.conf = c.Index, c.Term, c.Time, c.Top,
-		proto.Clone(conf).(*raftpb.ConfState)
+	a.index = c.Index
+	a.term = c.Term
+	a.time = c.Time
+	a.maxReplicaID = c.Top
+	a.conf = proto.Clone(conf).(*raftpb.ConfState)
 	a.sinceFreeze = 0
 	a.unpublished.Store(0)
 	a.lastClosed = 0

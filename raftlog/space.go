@@ -188,7 +188,8 @@ const idleOffer = 5 * time.Second
 // the open segment and drops the older checkpoint, which would otherwise retain segments until more entries are
 // written.
 func (l *Log) RelievePressure() error {
-	state, seg := l.opt.Space.Refresh(), l.seg()
+	state := l.opt.Space.Refresh()
+	seg := l.seg()
 	full := state.Level >= diskspace.Full || l.FollowerStarved()
 	l.snaps.dropIdleOffers(idleOffer)
 	var err error

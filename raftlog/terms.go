@@ -13,7 +13,8 @@ type TermStart struct {
 
 // Terms lists the terms of the applied entries that are in segments, oldest first.
 func (l *Log) Terms() ([]TermStart, error) {
-	seg, last := l.seg(), uint64(l.Applied())
+	seg := l.seg()
+	last := uint64(l.Applied())
 	var terms []TermStart
 	for first := seg.First(); first <= last; {
 		term, err := seg.Term(first)

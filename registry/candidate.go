@@ -142,7 +142,9 @@ func (c *call) completeFromLatest(r *schemaRequest) {
 	v, ok := c.all.Latest(c.subject, false)
 	if ok && r.Schema == "" && len(r.Metadata)+len(r.RuleSet) > 0 {
 		s := newSchemaResponse(&c.all.SchemaOf(v).SchemaContent)
-		r.Schema, r.Type, r.References = s.Schema, s.Type, s.References
+		r.Schema = s.Schema
+		r.Type = s.Type
+		r.References = s.References
 	}
 }
 
@@ -176,7 +178,8 @@ func (c *call) references(s *candidate, given []reference) (all []image.SchemaRe
 			r.Version = v.Version
 		}
 		if _, ok := c.all.Version(subject, r.Version); !ok {
-			s.invalid, s.dangling = missingReference(r), true
+			s.invalid = missingReference(r)
+			s.dangling = true
 			r.Version = max(r.Version, 0)
 		}
 		if other, repeated := byName[r.Name]; repeated && other != r {

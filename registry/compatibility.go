@@ -21,7 +21,8 @@ const maxFindings = 20
 // checkedVersions yields the versions with which the subject's level requires a new schema to be compatible, newest
 // first. With a compatibility group, only versions that have the same value of that metadata property count.
 func (c *call) checkedVersions(s *candidate) iter.Seq[*image.SchemaVersion] {
-	transitive, group := strings.HasSuffix(c.level(), "_TRANSITIVE"), c.setting(schemasync.Group)
+	transitive := strings.HasSuffix(c.level(), "_TRANSITIVE")
+	group := c.setting(schemasync.Group)
 	own := propertiesOf(&s.SchemaContent)[group]
 	return func(yield func(*image.SchemaVersion) bool) {
 		for v := range c.all.Backward(c.subject, false) {

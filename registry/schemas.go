@@ -45,7 +45,11 @@ func newSchemaResponse(s *image.SchemaContent) *schemaResponse {
 }
 
 func (r *schemaResponse) at(v *image.SchemaVersion) *schemaResponse {
-	r.Subject, r.Version, r.ID, r.Created, r.Deleted = v.Subject, v.Version, v.ID, v.Created, new(v.Deleted)
+	r.Subject = v.Subject
+	r.Version = v.Version
+	r.ID = v.ID
+	r.Created = v.Created
+	r.Deleted = new(v.Deleted)
 	return r
 }
 

@@ -179,7 +179,9 @@ func (c *call) run() (any, error) {
 func (c *call) attempt() (any, error) {
 	defer c.stopParsing()
 	c.img = c.service.Image()
-	c.all, c.subject, c.expected = c.img.Schemas(), c.named, nil
+	c.all = c.img.Schemas()
+	c.subject = c.named
+	c.expected = nil
 	if alias := c.aliasOf(c.named); alias != c.named && strings.Contains(c.route.pattern, "/subjects/{subject}") {
 		c.subject = alias
 		if err := c.route.authorize(c); err != nil {

@@ -82,7 +82,8 @@ func (c *call) checkExists(withDeleted bool) error {
 }
 
 func (c *call) listVersions() (any, error) {
-	withDeleted, negative := c.includes(true), c.flag("deletedAsNegative")
+	withDeleted := c.includes(true)
+	negative := c.flag("deletedAsNegative")
 	return page(c, func(yield func(int32) bool) {
 		for v := range c.all.Versions(c.subject, withDeleted || negative) {
 			number := v.Version

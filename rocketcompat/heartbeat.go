@@ -32,7 +32,8 @@ func heartbeat(ctx context.Context, r *handler.Request) *remoting.Command {
 // unregister serves UNREGISTER_CLIENT.
 func unregister(r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	producers, consumers := fields.OptionalString("producerGroup"), fields.OptionalString("consumerGroup")
+	producers := fields.OptionalString("producerGroup")
+	consumers := fields.OptionalString("consumerGroup")
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)
 	}

@@ -81,8 +81,9 @@ func serveLegacyLeaders(s *service.Service, c *clients.Registry) {
 	}, func(r *remoting.Command) (got consume.Pulled, err error) {
 		fields := r.Reader()
 		got.Outcome = consume.Outcome(slices.Index(pullCodes, remoting.ResponseCode(r.Code)))
-		got.Next, got.Min, got.Max = fields.Int64("nextBeginOffset"), fields.Int64("minOffset"),
-			fields.Int64("maxOffset")
+		got.Next = fields.Int64("nextBeginOffset")
+		got.Min = fields.Int64("minOffset")
+		got.Max = fields.Int64("maxOffset")
 		got.Copies, err = translate.DecodeMessages(r.Body)
 		return got, err
 	}, pullCodes...)
@@ -95,7 +96,8 @@ func serveLegacyLeaders(s *service.Service, c *clients.Registry) {
 			BoolField(remoting.ByMessageGroupField, p.ByMessageGroup)
 	}, func(r *remoting.Command) (got consume.Popped, err error) {
 		fields := r.Reader()
-		got.Handle.PopTime, got.Handle.ReviveQueue = fields.Int64("popTime"), fields.Int32("reviveQid")
+		got.Handle.PopTime = fields.Int64("popTime")
+		got.Handle.ReviveQueue = fields.Int32("reviveQid")
 		got.Copies, err = translate.DecodeMessages(r.Body)
 		got.Found, got.Full = len(got.Copies), r.Code == int32(remoting.PollingFull)
 		return got, err

@@ -38,7 +38,9 @@ func pop(r *handler.Request) remoting.Result {
 		}
 		response := popResponse(r, &popped, p)
 		body.keep(popped.Candidates)
-		r.RequestedWait, response.Body, response.Memory = popped.Waited, body.Bytes, body.Memory
+		r.RequestedWait = popped.Waited
+		response.Body = body.Bytes
+		response.Memory = body.Memory
 		return response
 	})
 }
@@ -144,7 +146,9 @@ func notification(r *handler.Request) remoting.Result {
 // pollingInfo serves POLLING_INFO: the number of waiting requests for a group and queue.
 func pollingInfo(r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	group, topic, queueID := fields.String("consumerGroup"), fields.String("topic"), fields.Int32("queueId")
+	group := fields.String("consumerGroup")
+	topic := fields.String("topic")
+	queueID := fields.Int32("queueId")
 	_, err := r.Node.Require(&r.Caller, r.Resolve(topic))
 	if err := cmp.Or(fields.Err(), err); err != nil {
 		return r.Fail(err)

@@ -58,7 +58,9 @@ func pull(r *handler.Request) remoting.Result {
 		if w := pulled.Withheld; w != nil && p.Group == route.ToolsGroup {
 			response.IntField(remoting.WithheldOffsetField, w.Offset).Field(remoting.WithheldReasonField, w.Reason)
 		}
-		r.RequestedWait, response.Body, response.Memory = pulled.Waited, body.Bytes, body.Memory
+		r.RequestedWait = pulled.Waited
+		response.Body = body.Bytes
+		response.Memory = body.Memory
 		body.Records.AppendTo(response)
 		return response
 	})

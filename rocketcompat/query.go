@@ -59,7 +59,8 @@ func queried(response *remoting.Command, found *consume.Queried) *remoting.Comma
 func viewMessage(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
 	at := message.Position(fields.Int64("offset"))
-	topic, broker := fields.OptionalString("topic"), fields.OptionalString("bname")
+	topic := fields.OptionalString("topic")
+	broker := fields.OptionalString("bname")
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)
 	}

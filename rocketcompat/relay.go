@@ -170,7 +170,9 @@ func runRelay(
 			response.Memory.Release()
 		}
 		command := *r.Command
-		command.Fields, command.Body, command.Memory = slices.Clone(r.Fields), nil, nil
+		command.Fields = slices.Clone(r.Fields)
+		command.Body = nil
+		command.Memory = nil
 		setField(command.Fields, e.queue.suspendField, (suspend + time.Millisecond - 1).Milliseconds())
 		attempt := &handler.Request{
 			Request: &remoting.Request{Command: &command, Conn: r.Conn}, Node: r.Node, Caller: ref.Caller,

@@ -19,7 +19,8 @@ import (
 // when a client first requests its route.
 func topicRoute(r *handler.Request) remoting.Result {
 	fields := r.Reader()
-	topic, numbered := r.Resolve(fields.String("topic")), fields.OptionalBool(remoting.PartitionsField, false)
+	topic := r.Resolve(fields.String("topic"))
+	numbered := fields.OptionalBool(remoting.PartitionsField, false)
 	create := fields.OptionalBool(remoting.AutoCreateField, false) && !image.GroupTopic(topic.Name)
 	if err := fields.Err(); err != nil {
 		return remoting.Reply(r.Fail(err))

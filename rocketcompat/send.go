@@ -102,7 +102,8 @@ func batchItems(r *handler.Request, s *produce.Send) ([]produce.Item, error) {
 // sentResponse builds the response to a successful send. Java clients read MSG_REGION and TRACE_ON without checking
 // that they are present.
 func sentResponse(r *handler.Request, sent *produce.Sent) *remoting.Command {
-	response, o := r.OK(), r.Node.Options()
+	response := r.OK()
+	o := r.Node.Options()
 	response.Fields = make(remoting.Fields, 0, 7)
 	response.Field("msgId", sent.MessageID)
 	response.Field("queueId", strconv.Itoa(int(sent.QueueID)))
@@ -137,7 +138,8 @@ func endTransaction(ctx context.Context, r *handler.Request) *remoting.Command {
 // recallMessage serves RECALL_MESSAGE (class RecallMessageProcessor).
 func recallMessage(ctx context.Context, r *handler.Request) *remoting.Command {
 	h := r.Reader()
-	topic, handle := h.String("topic"), h.String("recallHandle")
+	topic := h.String("topic")
+	handle := h.String("recallHandle")
 	if err := h.Err(); err != nil {
 		return r.Fail(err)
 	}

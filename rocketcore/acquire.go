@@ -162,7 +162,9 @@ func (p *PendingAcquisition) Wait(ctx context.Context) (Acquired, error) {
 	if err != nil {
 		return Acquired{}, err
 	}
-	p.out.Records, p.out.Until, p.out.Acknowledged = acquired.Records, acquired.Until, acquired.Acknowledged
+	p.out.Records = acquired.Records
+	p.out.Until = acquired.Until
+	p.out.Acknowledged = acquired.Acknowledged
 	p.name.records = acquired.Records
 	if len(acquired.Records) > 0 {
 		p.store.nameHolder(p.name)
@@ -238,7 +240,9 @@ func (g *collector) redeliveries() (again []redelivery, fresh bool) {
 		return nil, true
 	}
 	now, leases := g.store.Now(), &m.state.Leases
-	g.cmd.From, g.cmd.To, g.out.Acknowledged = q.Next, q.Next, leases.Acknowledged(q)
+	g.cmd.From = q.Next
+	g.cmd.To = q.Next
+	g.out.Acknowledged = leases.Acknowledged(q)
 	add := func(at message.Offset, l *state.Lease) {
 		again = append(again,
 			redelivery{at, int(l.Count), l.Free(now) && (l.Rejected || l.Count >= g.cmd.MaxDeliveries), l.Rejected})

@@ -29,7 +29,9 @@ type deferredCommits struct {
 const maxDeferredCommits = 16384
 
 func (l *deferredCommits) init() {
-	l.pending, l.full, l.flush = newCoalesced(maxDeferredCommits), notify.NewSignal(), make(chan struct{}, 1)
+	l.pending = newCoalesced(maxDeferredCommits)
+	l.full = notify.NewSignal()
+	l.flush = make(chan struct{}, 1)
 	l.restored = notify.NewSignal()
 }
 

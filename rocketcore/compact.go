@@ -42,7 +42,10 @@ func (c *compaction) init(shared *Cleaner) {
 	if shared == nil {
 		shared = NewCleaner(CleanerOptions{})
 	}
-	c.cleaner, c.failed, c.lastCheck, c.now = shared, map[uint64]string{}, time.Now(), notify.NewSignal()
+	c.cleaner = shared
+	c.failed = map[uint64]string{}
+	c.lastCheck = time.Now()
+	c.now = notify.NewSignal()
 }
 
 // uncompacted tracks the dirty part of a queue, which is still in the log. Its segments are virtual: they roll where

@@ -65,7 +65,9 @@ func (s *Store) dueForSpace(
 	if err != nil || level < diskspace.Full && dirty.Ratio <= min(d.policy.MinDirtyRatio, lowSpaceDirtyRatio) {
 		return false, err
 	}
-	d.to, d.scanTo, d.Backlog = to, limit, dirty
+	d.to = to
+	d.scanTo = limit
+	d.Backlog = dirty
 	return true, nil
 }
 
@@ -123,7 +125,9 @@ type outputPieces struct {
 func (p *outputPieces) split(size, base int64) bool {
 	boundary := false
 	for len(p.old) > 0 && p.old[0].To <= base {
-		p.covered, p.old, boundary = p.covered+p.old[0].Bytes, p.old[1:], true
+		p.covered = p.covered + p.old[0].Bytes
+		p.old = p.old[1:]
+		boundary = true
 	}
 	state := p.store.space().State()
 	if limit := state.PieceBytes(); size <= limit && p.covered < limit {

@@ -29,7 +29,10 @@ func (s *Store) Compaction(q message.Queue) (Compaction, error) {
 	out := Compaction{Dirty: v.total - v.trimmed, Failed: s.compaction.failed[v.id]}
 	s.compaction.mu.Unlock()
 	if c := v.compacted; v.logged > v.start && c.Before > 0 {
-		out.Until, out.Written, out.Left, out.Dirty = v.logged, max(c.Before-v.trimmed, 0), c.Left, v.total-c.Before
+		out.Until = v.logged
+		out.Written = max(c.Before-v.trimmed, 0)
+		out.Left = c.Left
+		out.Dirty = v.total - c.Before
 	}
 	for _, p := range v.files.Parts(v.id) {
 		out.Last = max(out.Last, p.Made)

@@ -39,7 +39,8 @@ type ErasureStatus struct {
 
 // ErasureStatus returns the state of erasure on this replica.
 func (s *Store) ErasureStatus() ErasureStatus {
-	freed, dead := s.freedBytes(), max(s.LogBytes()-s.retainedBytes(), 0)
+	freed := s.freedBytes()
+	dead := max(s.LogBytes()-s.retainedBytes(), 0)
 	e := &s.erasure
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -69,9 +69,13 @@ type leaseWatches struct {
 // watchLeases notifies changed when a retry of an empty acquisition may find records. due is the earliest lease expiry
 // by Store.Now, or 0 if there is none.
 func (s *Store) watchLeases(w *leaseWatch, changed notify.Signal, a *Acquisition) (due int64) {
-	w.key, w.signal, w.watches = state.OffsetKey{Group: a.Group, Queue: a.Queue}, changed, &s.leaseWatches
+	w.key = state.OffsetKey{Group: a.Group, Queue: a.Queue}
+	w.signal = changed
+	w.watches = &s.leaseWatches
 	s.leaseWatches.add(w)
-	next, closed, waits := a.Begin, false, false // closed: no new records; waits: for an acknowledgement
+	next := a.Begin
+	closed := false
+	waits := false // closed: no new records; waits: for an acknowledgement
 	m, now := s.machine, s.Now()
 	m.mu.RLock()
 	if q := m.state.LeasedQueues.Get(w.key); q != nil {

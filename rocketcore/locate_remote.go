@@ -62,7 +62,9 @@ func (s *Store) offsetInRemote(
 				}
 				tries++
 				if tries > maxDecodedBatches {
-					offset, time, ok = max(b.Base, v.start), b.MaxTime(), true
+					offset = max(b.Base, v.start)
+					time = b.MaxTime()
+					ok = true
 					return false
 				}
 				f := l.remote(r, b)

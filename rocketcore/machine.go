@@ -196,7 +196,9 @@ func (m *machine) Restore(c raftlog.Checkpoint) error {
 			return err
 		}
 	}
-	m.covered, m.keyed, m.state.Applied = uint64(c.Index()), uint64(c.Index()), uint64(c.Index())
+	m.covered = uint64(c.Index())
+	m.keyed = uint64(c.Index())
+	m.state.Applied = uint64(c.Index())
 	err := c.Records(func(key, value []byte) error {
 		known, err := m.state.Restore(key, value)
 		if !known {

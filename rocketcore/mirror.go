@@ -109,7 +109,8 @@ func (s *Store) MirrorWriter(q message.Queue, generation uint64) (*MirrorWriter,
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
 	st := s.machine.state
-	queue, m := st.Queues.Get(q), st.Mirrors.Get(q)
+	queue := st.Queues.Get(q)
+	m := st.Mirrors.Get(q)
 	switch {
 	case queue == nil:
 		return nil, fmt.Errorf("queue %s: %w", q, ErrUnknownQueue)

@@ -219,7 +219,9 @@ func (s *Store) attach(log logReader) error {
 // reconcile synchronizes the index with the log's segments.
 func (m *machine) reconcile() error {
 	m.mu.RLock()
-	covered, applied, log := m.covered, m.state.Applied, m.log
+	covered := m.covered
+	applied := m.state.Applied
+	log := m.log
 	m.mu.RUnlock()
 	var segments []index.Segment
 	for _, g := range log.Segments() {

@@ -153,8 +153,10 @@ func (o *Options) limits() *Limits {
 
 // With returns a copy of the options with the given limits.
 func (o Options) With(l Limits) Options {
-	o.MaxDelay, o.MaxPrepared, o.MetadataBytes, o.RetentionInterval = l.MaxDelay, l.MaxPrepared, l.MetadataBytes,
-		l.RetentionInterval
+	o.MaxDelay = l.MaxDelay
+	o.MaxPrepared = l.MaxPrepared
+	o.MetadataBytes = l.MetadataBytes
+	o.RetentionInterval = l.RetentionInterval
 	o.Log = o.Log.With(l.Log)
 	return o
 }

@@ -78,7 +78,9 @@ func (s *Store) readFiles(ctx context.Context, v *view, from message.Offset, o R
 		}
 		return true, nil
 	})
-	memory.found, result.Batches, result.Next = found, found, end
+	memory.found = found
+	result.Batches = found
+	result.Next = end
 	if o.Isolation == ReadMessages { // the files contain no aborted batches
 		result.Batches = slices.DeleteFunc(result.Batches, func(f Found) bool { return f.IsControl() })
 	}

@@ -59,7 +59,9 @@ func (r *readBuffers) release() {
 	}
 	clear(r.picked)
 	clear(r.found)
-	r.picked, r.found, r.buffers = r.picked[:0], r.found[:0], r.buffers[:0]
+	r.picked = r.picked[:0]
+	r.found = r.found[:0]
+	r.buffers = r.buffers[:0]
 	readBufferPool.Put(r)
 }
 
@@ -210,7 +212,9 @@ func (l *loader) verify(p *batchLocation, b []byte, out []Found) ([]Found, error
 	if cmd.LogAppendTime {
 		cmd.Batch.SetLogAppendTime(f.Time)
 	}
-	f.Batch, f.Attributes, f.keyless = cmd.Batch, cmd.Attributes, cmd.Keyless
+	f.Batch = cmd.Batch
+	f.Attributes = cmd.Attributes
+	f.keyless = cmd.Keyless
 	if l.whole {
 		f.command = b
 	}
@@ -227,9 +231,16 @@ func (l *loader) found(p *batchLocation, original message.Queue, out []Found) ([
 	out = append(out, Found{})
 	f := &out[len(out)-1]
 	f.Queue, f.OriginalQueue = l.view.key, original
-	f.BaseOffset, f.Count, f.Size = message.Offset(p.Base), p.Count, p.Size
-	f.Position, f.Time, f.Term = message.NewPosition(p.Index, p.Ordinal), time, l.view.leaderships.At(p.Index).Term
-	f.TagHash, f.HasTagHash, f.Prepared, f.Due = int64(p.Tag), p.HasTag, p.prepared, p.due
+	f.BaseOffset = message.Offset(p.Base)
+	f.Count = p.Count
+	f.Size = p.Size
+	f.Position = message.NewPosition(p.Index, p.Ordinal)
+	f.Time = time
+	f.Term = l.view.leaderships.At(p.Index).Term
+	f.TagHash = int64(p.Tag)
+	f.HasTagHash = p.HasTag
+	f.Prepared = p.prepared
+	f.Due = p.due
 	f.Dated, f.scheduled = p.Dated, p.origin
 	return out, nil
 }
@@ -243,7 +254,10 @@ func (l *loader) timeOf(p *batchLocation) (int64, error) {
 	if err != nil || !ok {
 		return 0, fmt.Errorf("log time of entry %d: %w", p.Index, orCorrupt(err))
 	}
-	l.time, l.segment, l.timeFrom, l.timeEnd = time, p.leaf.Sequence(), p.Index, until
+	l.time = time
+	l.segment = p.leaf.Sequence()
+	l.timeFrom = p.Index
+	l.timeEnd = until
 	return time, nil
 }
 

@@ -16,7 +16,9 @@ func (f *Found) setOrigin(o *state.Origin) {
 	if o == nil {
 		return
 	}
-	f.origin, f.Time, f.Due = o, o.Time, o.Due
+	f.origin = o
+	f.Time = o.Time
+	f.Due = o.Due
 	if o.Prepared {
 		f.Prepared = f.Position
 	}

@@ -74,7 +74,10 @@ func (s *Store) readRemote(ctx context.Context, v *view, from message.Offset, o 
 	}
 	r.bound()
 	err := r.run(ctx, v)
-	memory.found, result.Batches, result.Next, result.Aborted = r.found, r.found, r.next, r.aborted
+	memory.found = r.found
+	result.Batches = r.found
+	result.Next = r.next
+	result.Aborted = r.aborted
 	if err != nil && r.next == from { // otherwise the next read reports the error
 		result.Release()
 		if errors.Is(err, ErrLoading) {

@@ -252,7 +252,9 @@ func (g *datedSegment) take(e *index.Entry) bool {
 		if !g.gone() {
 			return false
 		}
-		g.begin, g.bytes, g.time = message.Offset(e.Base), 0, 0
+		g.begin = message.Offset(e.Base)
+		g.bytes = 0
+		g.time = 0
 	}
 	if g.bytes == 0 {
 		g.first = time

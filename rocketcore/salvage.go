@@ -96,7 +96,8 @@ type hiddenLoss struct {
 
 // Restore loads the checkpoint's state and pieces of the index.
 func (s *salvager) Restore(c raftlog.Checkpoint) error {
-	s.state, s.covered = state.New(InjectedFaults{}), uint64(c.Index())
+	s.state = state.New(InjectedFaults{})
+	s.covered = uint64(c.Index())
 	s.state.Applied, s.state.Numbers.Known = s.covered, func() bool { return true }
 	err := c.Records(func(key, value []byte) error {
 		known, err := s.state.Restore(key, value)

@@ -82,7 +82,9 @@ func (s *salvager) loadRows(sequence uint64) *segmentRows {
 			return &segmentRows{sequence: sequence}
 		}
 		clear(byPosition)
-		g.first, g.last, g.moments = m.From(), s.covered, nil
+		g.first = m.From()
+		g.last = s.covered
+		g.moments = nil
 		m.Inspect(in)
 	}
 	for _, position := range slices.Sorted(maps.Keys(byPosition)) {
@@ -204,7 +206,8 @@ func (s *salvager) rebuild(g *segmentRows, rows []row, packed bool, stored func(
 		if rows[0].Refers {
 			c.Encode = s.delivery(rows[:n])
 		} else {
-			c.End, c.Encode = rows[n-1].end(), s.storage(rows[:n], e.Time, stored)
+			c.End = rows[n-1].end()
+			c.Encode = s.storage(rows[:n], e.Time, stored)
 		}
 		e.Commands = append(e.Commands, c)
 		next, rows = rows[n-1].Ordinal+rows[n-1].Count, rows[n:]
@@ -324,7 +327,9 @@ func (s *salvager) replacement(r *row, queue message.Queue, time int64) state.Ap
 		time = r.MaxTime
 	}
 	s.removed[message.Position(r.At())] = true
-	a.Lost, a.LogAppendTime, a.Batch = true, !r.Dated, message.Blank(r.Size-overhead, r.Count, time)
+	a.Lost = true
+	a.LogAppendTime = !r.Dated
+	a.Batch = message.Blank(r.Size-overhead, r.Count, time)
 	return a
 }
 

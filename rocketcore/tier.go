@@ -50,8 +50,9 @@ type Tier struct {
 
 // NewTier returns a Tier to pass to a node's shards as Config.Tier. It must be closed after them.
 func NewTier(o TierOptions) *Tier {
-	o.ObjectBytes, o.Uploads, o.CacheBytes = cmp.Or(o.ObjectBytes, 64<<20), cmp.Or(o.Uploads, 2),
-		cmp.Or(o.CacheBytes, 128<<20)
+	o.ObjectBytes = cmp.Or(o.ObjectBytes, 64<<20)
+	o.Uploads = cmp.Or(o.Uploads, 2)
+	o.CacheBytes = cmp.Or(o.CacheBytes, 128<<20)
 	o.Interval, o.MaxWait = cmp.Or(o.Interval, 30*time.Second), cmp.Or(o.MaxWait, 10*time.Minute)
 	return &Tier{
 		options: o, cache: tiered.NewCache(o.Store, o.CacheBytes, o.Metrics),
@@ -150,7 +151,9 @@ func (s *Store) Tiers(k message.Queue) (Tiers, error) {
 	t := Tiers{Enabled: enabled, LocalStart: q.LocalStart(), LocalBytes: q.LocalBytes()}
 	if remote := m.state.Tiers.Of(q.ID); remote != nil {
 		last := remote.Last()
-		t.Enabled, t.RemoteEnd, t.RemoteBytes = true, last.To, max(last.Before+last.Bytes-q.Trimmed, 0)
+		t.Enabled = true
+		t.RemoteEnd = last.To
+		t.RemoteBytes = max(last.Before+last.Bytes-q.Trimmed, 0)
 	}
 	return t, nil
 }

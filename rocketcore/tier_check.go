@@ -281,7 +281,9 @@ func (c *checker) followLeadership() {
 	if term == c.term {
 		return
 	}
-	c.term, c.scrubbed, c.toScrub = term, s.Now(), nil
+	c.term = term
+	c.scrubbed = s.Now()
+	c.toScrub = nil
 	if term == 0 {
 		s.checks.mu.Lock()
 		defer s.checks.mu.Unlock()

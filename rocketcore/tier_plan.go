@@ -94,7 +94,8 @@ func (s *Store) pendingOf(ctx context.Context, whole *view, policy *TierPolicy, 
 	v, o := whole.local(), &s.cfg.Tier.options
 	p, span := pendingRange{key: v.key, id: v.id, from: v.start, to: v.stable}, int64(0)
 	if remote := s.machine.remote(v); remote != nil {
-		p.from, span = remote.Last().To, remote.Last().LastTime-remote.Ranges[0].FirstTime
+		p.from = remote.Last().To
+		span = remote.Last().LastTime - remote.Ranges[0].FirstTime
 	}
 	if p.from >= p.to {
 		return p, nil

@@ -59,7 +59,9 @@ func (v *view) local() *view {
 		return v
 	}
 	l := *v
-	l.start, l.trimmed, l.remote = v.evicted.Until, max(v.trimmed, v.evicted.Before), nil
+	l.start = v.evicted.Until
+	l.trimmed = max(v.trimmed, v.evicted.Before)
+	l.remote = nil
 	l.kept -= l.trimmed - v.trimmed
 	return &l
 }

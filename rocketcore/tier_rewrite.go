@@ -234,7 +234,9 @@ func (w *rewriter) finish() (data []byte, ranges []state.UploadedRange) {
 		r := placed[i]
 		r.LastTime = c.old.LastTime
 		if c.old.Adopted {
-			r.Adopted, r.Lowest, r.Beyond = true, c.old.Lowest+message.Position(c.omitted), c.old.Beyond
+			r.Adopted = true
+			r.Lowest = c.old.Lowest + message.Position(c.omitted)
+			r.Beyond = c.old.Beyond
 		}
 		ranges = append(ranges, state.UploadedRange{QueueID: c.queueID, Placed: r})
 	}

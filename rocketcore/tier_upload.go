@@ -260,7 +260,9 @@ func (b *objectBuilder) add(ctx context.Context, p *pendingRange) (err error) {
 	if err != nil {
 		return err
 	}
-	next, open, size := p.from, false, int64(0)
+	next := p.from
+	open := false
+	size := int64(0)
 	for more := true; more && next < p.to; {
 		var got ReadResult
 		var ends []index.Ending
@@ -281,7 +283,9 @@ func (b *objectBuilder) add(ctx context.Context, p *pendingRange) (err error) {
 			batch := tieredBatch(f, ends)
 			batch.DropBelow(p.from)
 			b.writer.Add(&batch, f.keyless)
-			next, open, size = f.End(), true, size+int64(f.Size)
+			next = f.End()
+			open = true
+			size = size + int64(f.Size)
 		}
 		if more {
 			next = max(next, min(got.Next, p.to))
@@ -296,7 +300,9 @@ func (b *objectBuilder) add(ctx context.Context, p *pendingRange) (err error) {
 		size = max(until-before, 0)
 	}
 	b.writer.End(next, before, size)
-	b.queues, p.from, p.bytes = append(b.queues, p.id), next, p.bytes-size
+	b.queues = append(b.queues, p.id)
+	p.from = next
+	p.bytes = p.bytes - size
 	return err
 }
 

@@ -65,7 +65,9 @@ func (t *timers) reset(floor state.HiddenKey, leading bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.wheel.Reset(floor)
-	t.leading, t.loading, t.fresh = leading, false, nil
+	t.leading = leading
+	t.loading = false
+	t.fresh = nil
 	t.epoch++
 }
 
@@ -281,7 +283,9 @@ func (s *Store) loadTimers() {
 		return
 	}
 	t.loading, t.fresh = true, nil
-	from, capacity, epoch := t.wheel.Horizon(), t.wheel.Free(), t.epoch
+	from := t.wheel.Horizon()
+	capacity := t.wheel.Free()
+	epoch := t.epoch
 	s.task(func() {
 		rows, horizon, err := s.gatherTimers(from, state.HiddenKey{Due: now + window, At: math.MaxUint64}, capacity)
 		t.mu.Lock()

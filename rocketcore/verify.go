@@ -227,7 +227,10 @@ func (v *indexVerifier) compare(e *indexed, f *storedEntry, b *state.Batch) {
 	}
 	if cmd.Origin != nil {
 		copied := b.Entry(f.time)
-		want.Base, want.MaxTime, want.Mirrored, want.Empty = int64(cmd.Origin.Base), copied.MaxTime, true, copied.Empty
+		want.Base = int64(cmd.Origin.Base)
+		want.MaxTime = copied.MaxTime
+		want.Mirrored = true
+		want.Empty = copied.Empty
 	}
 	if cmd.LogAppendTime && e.MaxTime >= f.time || e.Rough {
 		want.MaxTime = e.MaxTime // apply does not let the log time go back when a new leader's clock lags

@@ -160,7 +160,10 @@ func (s *Store) resolveHidden(p *batchLocation, k state.HiddenKey) error {
 	if err != nil || !ok || int(row.Count) != p.Count {
 		return errors.Join(err, missing("location"))
 	}
-	p.sequence, p.Offset, p.Size, p.queue = leaf.Sequence(), row.Offset, int(row.Size), row.Queue
+	p.sequence = leaf.Sequence()
+	p.Offset = row.Offset
+	p.Size = int(row.Size)
+	p.queue = row.Queue
 	if k.Due == state.PreparedDue {
 		p.prepared = message.Position(k.At)
 	} else {

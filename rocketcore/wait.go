@@ -59,7 +59,9 @@ type Watch struct {
 // identifies those that fired. A watch must be stopped or notified before it is set again.
 func (s *Store) Watch(w *Watch, changed notify.Signal, q message.Queue, from message.Offset, i Isolation) {
 	w.machine = s.machine
-	w.w.from, w.w.isolation, w.w.notify = from, i, changed
+	w.w.from = from
+	w.w.isolation = i
+	w.w.notify = changed
 	w.w.notified.Store(false)
 	if !s.machine.await(q, &w.w) {
 		w.w.signal()
@@ -85,7 +87,9 @@ func (m *machine) await(key message.Queue, w *waiter) bool {
 	if q == nil || m.closed || m.arrived(q, w) {
 		return false
 	}
-	w.key, w.queue, q.Watched = key, q.ID, true
+	w.key = key
+	w.queue = q.ID
+	q.Watched = true
 	m.enter(w)
 	return true
 }
@@ -139,7 +143,9 @@ func (m *machine) unlink(w *waiter) {
 		m.waiters[w.queue] = w.next
 	}
 	w.prev.next, w.next.prev = w.next, w.prev
-	w.queue, w.prev, w.next = 0, nil, nil
+	w.queue = 0
+	w.prev = nil
+	w.next = nil
 }
 
 // wake unlinks a queue's waiters whose condition is met, or all of them if the queue was deleted. It appends those with
@@ -177,7 +183,9 @@ func (m *machine) wakeAll() {
 			if next == first {
 				next = nil
 			}
-			w.queue, w.prev, w.next = 0, nil, nil
+			w.queue = 0
+			w.prev = nil
+			w.next = nil
 			if w.notify != nil {
 				w.signal()
 			} else {

@@ -41,7 +41,8 @@ func (t *avroType) decimalScale() (int, bool) {
 		n, _ := strconv.Atoi(string(text))
 		return n
 	}
-	precision, scale := attribute("precision"), attribute("scale")
+	precision := attribute("precision")
+	scale := attribute("scale")
 	return scale, precision > 0 && 0 <= scale && scale <= min(precision, maxDecimalScale) && t.size <= maxDecimalBytes
 }
 

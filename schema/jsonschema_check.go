@@ -76,7 +76,8 @@ func firstMatch(c *jsonPairs, n, likely int, compare func(i int) []Finding) (clo
 
 // accepts requires that each part of the reader accepts some part of the writer.
 func (j *jsonCheck) accepts(c *jsonPairs, r, w *node) (found []Finding) {
-	read, written := conjuncts(c, r), conjuncts(c, w)
+	read := conjuncts(c, r)
+	written := conjuncts(c, w)
 	scope := j.scopeOf(c, written)
 	for at, part := range read {
 		// Positions count from the end, because a $ref precedes its target.
@@ -133,7 +134,8 @@ func (j *jsonCheck) part(c *jsonPairs, r, w *node, scope *writerScope) []Finding
 		if len(readers) == 0 {
 			continue
 		}
-		split, whole := covers(c, readers, partitions), [][]*node{{j.inScope(c, scope, w)}}
+		split := covers(c, readers, partitions)
+		whole := [][]*node{{j.inScope(c, scope, w)}}
 		if len(partitions) == 0 {
 			found = under(found, "", covers(c, readers, whole))
 		} else if len(split) > 0 && len(covers(c, readers, whole)) > 0 {
@@ -147,8 +149,12 @@ func (j *jsonCheck) part(c *jsonPairs, r, w *node, scope *writerScope) []Finding
 func (j *jsonCheck) plainOf(s *node) *node {
 	if j.plain[s] == nil {
 		plain := *s
-		plain.Ref, plain.RecursiveRef, plain.DynamicRef = nil, nil, nil
-		plain.AllOf, plain.AnyOf, plain.OneOf = nil, nil, nil
+		plain.Ref = nil
+		plain.RecursiveRef = nil
+		plain.DynamicRef = nil
+		plain.AllOf = nil
+		plain.AnyOf = nil
+		plain.OneOf = nil
 		j.plain[s], j.plain[&plain] = &plain, &plain
 	}
 	return j.plain[s]

@@ -41,7 +41,9 @@ func (j *jsonCheck) constantsOf(s *node) *constantSet {
 	set := &constantSet{has: map[string]bool{}, types: map[string]bool{}}
 	for _, value := range values {
 		data, _ := json.Marshal(value) // it was decoded from JSON
-		set.list, set.has[string(data)], set.types[typeOf(value)] = append(set.list, string(data)), true, true
+		set.list = append(set.list, string(data))
+		set.has[string(data)] = true
+		set.types[typeOf(value)] = true
 	}
 	j.constantSets[s] = set
 	return set
@@ -279,7 +281,8 @@ func (k *keywords) objects() {
 	}
 	for _, name := range sortedKeys(r.Properties, names) {
 		k.c.charge(1 + len(name)/100)
-		read, written := k.propertyOf(r, name), k.propertyOf(w, name)
+		read := k.propertyOf(r, name)
+		written := k.propertyOf(w, name)
 		if read == anything {
 			continue
 		}
@@ -309,7 +312,10 @@ func (k *keywords) objects() {
 				finding("remove it from required, or give it a default", "only the reader requires this property"))
 		}
 	}
-	rRest, wRest, rPatterns, wPatterns := otherProperties(r), otherProperties(w), patternsOf(r), patternsOf(w)
+	rRest := otherProperties(r)
+	wRest := otherProperties(w)
+	rPatterns := patternsOf(r)
+	wPatterns := patternsOf(w)
 	switch {
 	case rRest == anything, k.lenient && (rRest == nothing || wRest == anything):
 	case rRest == nothing || wRest == anything:

@@ -67,7 +67,8 @@ func (k *keywords) unevaluated(keyword string, of func(*node) *node) {
 		return
 	}
 	// A conditional part of the reader may not apply, so it counts only if the writer's part is the same.
-	read, written := applied(k.c, k.r), applied(k.c, k.w)
+	read := applied(k.c, k.r)
+	written := applied(k.c, k.w)
 	known := map[evaluation]*node{}
 	for _, part := range conjuncts(k.c, k.r) {
 		k.c.charge(breadth(part))

@@ -87,7 +87,8 @@ func required(f pb.FieldDescriptor) bool { return f != nil && f.Cardinality() ==
 
 func (c *protoCheck) message(r, w pb.MessageDescriptor) {
 	c.messages(r.Messages(), w.Messages())
-	read, written := fieldsByNumber(r), fieldsByNumber(w)
+	read := fieldsByNumber(r)
+	written := fieldsByNumber(w)
 	for i := range r.Fields().Len() {
 		if f := r.Fields().Get(i); required(f) && !required(written[f.Number()]) {
 			c.report(f, "make the field optional", "field %d is required only by the reader", f.Number())

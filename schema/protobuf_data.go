@@ -99,7 +99,9 @@ func (s *Schema) decodeProtobuf(f Framed, limit int) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	types, data, m := s.protoTypes(), f.payload(rest), dynamicpb.NewMessage(descriptor)
+	types := s.protoTypes()
+	data := f.payload(rest)
+	m := dynamicpb.NewMessage(descriptor)
 	if err := (&protoBudget{types, limit}).message(descriptor, data, 0); err != nil {
 		return nil, err
 	}

@@ -41,7 +41,9 @@ func (s *protoSize) check() error {
 func (s *protoSize) addText(text string) error {
 	text = blankComments(text)
 	scopes := []int{0} // the bytes of the names before each open bracket
-	word, lastWord, dots := 0, 0, 0
+	word := 0
+	lastWord := 0
+	dots := 0
 	for i := 0; i < len(text) && s.depth <= maxProtoDepth; i++ {
 		c, scope := text[i], scopes[len(scopes)-1]
 		if c == '_' || '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z' {

@@ -62,7 +62,9 @@ func (o *Operation[T, P, Result]) Do(ctx context.Context, r P) (Result, error) {
 // Start begins the operation. Operations on one queue take effect in the order in which they are started, provided that
 // they are awaited in that order.
 func (o *Operation[T, P, Result]) Start(r P) Wait[Result] {
-	s, ref, began := o.service, r.Ref(), time.Now()
+	s := o.service
+	ref := r.Ref()
+	began := time.Now()
 	if err := o.authorize(r); err != nil {
 		return func(context.Context) (none Result, _ error) { return none, err }
 	}
@@ -178,7 +180,8 @@ func ForwardError(leader image.NodeID, err error) error {
 // serve runs an operation that another node has forwarded. It authorizes the operation again, because the leader may
 // have more information. It never forwards, so requests cannot circulate.
 func (o *Operation[T, P, Result]) serve(ctx context.Context, _ rpc.Origin, r *T) (none Result, err error) {
-	ref, poll := P(r).Ref(), pollOf(r)
+	ref := P(r).Ref()
+	poll := pollOf(r)
 	ref.Topic = o.service.Resolve(o.service.Image(), ref.Topic.Name)
 	poll.Suspend = min(poll.Suspend, route.ForwardedPoll)
 	if err := o.authorize(r); err != nil {

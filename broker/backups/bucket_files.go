@@ -51,7 +51,9 @@ func (b *bucketFiles) dir() string    { return b.log.Log }
 func (b *bucketFiles) failure() error { return b.failed }
 
 func (b *bucketFiles) verify(f *File, check func() error) (uint32, error) {
-	b.verifying, b.summed, b.sum = f, 0, 0
+	b.verifying = f
+	b.summed = 0
+	b.sum = 0
 	b.failed = checkParts(f)
 	delete(b.heads, f)
 	b.lastPart = Part{}

@@ -79,7 +79,9 @@ func (o *Options) Resolve(op *controller.ConfigOp, on image.NodeID) error {
 	if op.Op != controller.OpSet {
 		value = editList(setting.Of(o), value, op.Op == controller.OpAppend)
 	}
-	op.Name, op.Op, op.Value = setting.Name, controller.OpSet, &value
+	op.Name = setting.Name
+	op.Op = controller.OpSet
+	op.Value = &value
 	return nil
 }
 

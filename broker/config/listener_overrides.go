@@ -37,7 +37,8 @@ func (o *Options) applyListenerOverrides(chosen map[string]map[*Setting]GivenSet
 		}
 		var own Options
 		if i >= 0 {
-			own.TLS, own.Logins = o.TLSOf(o.Listeners[i]), o.LoginsOf(o.Listeners[i])
+			own.TLS = o.TLSOf(o.Listeners[i])
+			own.Logins = o.LoginsOf(o.Listeners[i])
 		}
 		secures, logsIn := false, false
 		for s := range AllSettings {

@@ -74,7 +74,10 @@ var protocolNames = []string{
 
 // setProtocol sets a listener's protocol from its name in listener.security.protocol.map.
 func (l *Listener) setProtocol(name string) {
-	l.Protocol, l.TLS, l.SASL, l.WebSocket = Protocol(name), false, false, false
+	l.Protocol = Protocol(name)
+	l.TLS = false
+	l.SASL = false
+	l.WebSocket = false
 	l.setMQTT(name)
 	switch name {
 	case protocolSSL:
@@ -84,7 +87,9 @@ func (l *Listener) setProtocol(name string) {
 	case protocolSASLPlaintext:
 		l.Protocol, l.SASL = Kafka, true
 	case protocolSASLSSL:
-		l.Protocol, l.TLS, l.SASL = Kafka, true, true
+		l.Protocol = Kafka
+		l.TLS = true
+		l.SASL = true
 	case protocolHTTPS:
 		l.Protocol, l.TLS = HTTP, true
 	}

@@ -102,7 +102,9 @@ func (o *Options) mqttDefaults() mqttcompat.Options {
 func (o *Options) MQTTOptions(tokens func(TokenOptions) sasl.Tokens) mqttcompat.Options {
 	m := o.MQTT
 	m.NodeQueuedBytes, m.MaxPacketBytes = o.memoryShare(16, 8<<20, 256<<20), o.MaxMessageBytes
-	m.Partitions, m.NoAutoCreate, m.Logins = o.Partitions, o.NoKafkaAutoCreate, map[string]mqttcompat.Login{}
+	m.Partitions = o.Partitions
+	m.NoAutoCreate = o.NoKafkaAutoCreate
+	m.Logins = map[string]mqttcompat.Login{}
 	for _, l := range o.Listeners {
 		if with := o.LoginsOf(l); l.Protocol == MQTT && l.SASL {
 			m.Logins[l.Name] = mqttcompat.Login{
@@ -126,7 +128,10 @@ func (l *Listener) setMQTT(name string) {
 	rest, authenticates := strings.CutPrefix(name, saslPrefix)
 	for t, suffix := range mqttSuffixes {
 		if rest == string(MQTT)+suffix {
-			l.Protocol, l.SASL, l.TLS, l.WebSocket = MQTT, authenticates, t.tls, t.webSocket
+			l.Protocol = MQTT
+			l.SASL = authenticates
+			l.TLS = t.tls
+			l.WebSocket = t.webSocket
 		}
 	}
 }

@@ -326,8 +326,9 @@ func (o Options) WithDefaults() Options {
 	o.Logins.Mechanisms = cmp.Or(o.Logins.Mechanisms, defaultMechanisms)
 	o.Logins.Delay = cmp.Or(o.Logins.Delay, 100*time.Millisecond)
 	t := &o.Logins.Tokens
-	t.Subject, t.Skew, t.Refresh = cmp.Or(t.Subject, "sub"), cmp.Or(t.Skew, 30*time.Second),
-		cmp.Or(t.Refresh, time.Hour)
+	t.Subject = cmp.Or(t.Subject, "sub")
+	t.Skew = cmp.Or(t.Skew, 30*time.Second)
+	t.Refresh = cmp.Or(t.Refresh, time.Hour)
 	o.DelayLevels = cmp.Or(o.DelayLevels, defaultDelayLevels)
 	o.FetchSessions = cmp.Or(o.FetchSessions, 1000)
 	o.MQTT = o.mqttDefaults()

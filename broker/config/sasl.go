@@ -113,7 +113,8 @@ var mechanismsField = parsedText(controller.TypeList, func(o *Options) *string {
 	parseMechanisms)
 
 func parseMechanisms(text string) (string, error) {
-	named, supported := split(strings.ToUpper(text)), sasl.Mechanisms()
+	named := split(strings.ToUpper(text))
+	supported := sasl.Mechanisms()
 	for _, m := range named {
 		if !slices.Contains(supported, m) {
 			return "", fmt.Errorf("%s is not supported; supported mechanisms: %s", m, strings.Join(supported, ", "))

@@ -66,7 +66,9 @@ func (o *Options) SecurityProfile() SecurityProfile {
 		case l.Protocol == Controller:
 			p.NodeCertificates = o.AuthenticatesNodes(l)
 		case l.ForRocketMQ():
-			p.RocketMQ, p.RocketMQAuthenticates, p.RocketMQTLS = true, !anonymous, o.RocketMQTLS.Mode == TLSEnforcing
+			p.RocketMQ = true
+			p.RocketMQAuthenticates = !anonymous
+			p.RocketMQTLS = o.RocketMQTLS.Mode == TLSEnforcing
 			p.Authenticates = p.Authenticates || !anonymous
 		case l.Protocol == MQTT:
 			p.Authenticates = p.Authenticates || !anonymous

@@ -28,8 +28,9 @@ func (o Options) TopicDefaults() image.Settings {
 	s.SegmentBytes, s.SegmentMs = o.SegmentBytes, o.SegmentMs
 	s.MaxMessageBytes = int32(o.MaxMessageBytes)
 	s.Compression, s.Levels = o.Compression, o.CompressionLevels
-	s.LogAppendTime, s.TimestampBeforeMaxMs, s.TimestampAfterMaxMs = o.LogAppendTime, o.TimestampBeforeMs,
-		o.TimestampAfterMs
+	s.LogAppendTime = o.LogAppendTime
+	s.TimestampBeforeMaxMs = o.TimestampBeforeMs
+	s.TimestampAfterMaxMs = o.TimestampAfterMs
 	return s
 }
 

@@ -72,7 +72,9 @@ func (s *Collector) clients() (all []Client) {
 			name, version := k.Software()
 			c.ClientID, c.Software, c.Version = short(k.ClientID()), short(name), short(version)
 		} else if m, ok := state.(mqttcompat.Client); ok {
-			c.ClientID, c.Software, c.Version = short(m.ID), "MQTT", m.Version.String()
+			c.ClientID = short(m.ID)
+			c.Software = "MQTT"
+			c.Version = m.Version.String()
 		} else if info, ok := heartbeats[conn.RemoteAddr()]; ok {
 			c.ClientID, c.Software, c.Version = short(info.ID), short(info.Language), strconv.Itoa(int(info.Version))
 			if info.Principal != principal {

@@ -67,7 +67,9 @@ func (s *Collector) Serve(serve func(context.Context, Request) (*Response, error
 // Attach adds a broker's fronts, and the metrics that depend on them. It must precede Local and Sample.
 func (s *Collector) Attach(svc *service.Service, kafka *kafkacompat.Front, registry *clients.Registry) {
 	r := svc.Metrics
-	s.service, s.kafka, s.registry = svc, kafka, registry
+	s.service = svc
+	s.kafka = kafka
+	s.registry = registry
 	r.Rows(s.collectTopicMetrics)
 	s.registerDashboardMetrics(r)
 }
@@ -177,8 +179,9 @@ func (s *Collector) Collect(ctx context.Context, q Request) *Response {
 			all.Unreachable = append(all.Unreachable, int32(nodes[i].ID))
 			continue
 		}
-		all.Nodes, all.Topics, all.Groups = append(all.Nodes, f.Nodes...), append(all.Topics, f.Topics...),
-			append(all.Groups, f.Groups...)
+		all.Nodes = append(all.Nodes, f.Nodes...)
+		all.Topics = append(all.Topics, f.Topics...)
+		all.Groups = append(all.Groups, f.Groups...)
 		all.Clients, all.Due = append(all.Clients, f.Clients...), append(all.Due, f.Due...)
 	}
 	return all

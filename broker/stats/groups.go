@@ -31,7 +31,8 @@ const maxReportedLags = 200_000
 
 // groupStats computes lag in the same way as /metrics.
 func (s *Collector) groupStats() (all []GroupStats) {
-	led, c := s.ledShards(), scrape{Collector: s, img: s.node.Metadata.Image(), sync: map[image.ShardID]int{}}
+	led := s.ledShards()
+	c := scrape{Collector: s, img: s.node.Metadata.Image(), sync: map[image.ShardID]int{}}
 	for shard := range led {
 		c.sync[shard] = 0
 	}

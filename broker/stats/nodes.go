@@ -34,7 +34,8 @@ type Rate struct {
 }
 
 func (s *Collector) nodeStats() NodeStats {
-	o, disk := s.node.Options(), s.node.Disk().Refresh()
+	o := s.node.Options()
+	disk := s.node.Disk().Refresh()
 	n := NodeStats{ID: o.NodeID, Version: o.Version, DiskFull: disk.Level >= diskspace.Full}
 	n.DataDir, n.DiskFree, n.DiskTotal = s.node.DataDir()
 	n.Problems = s.node.Problems()
@@ -99,7 +100,9 @@ func (h *history) rates() (all []Rate, growth float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := 1; i < len(h.samples); i++ {
-		first, from, to := h.samples[0], h.samples[i-1], h.samples[i]
+		first := h.samples[0]
+		from := h.samples[i-1]
+		to := h.samples[i]
 		rate := func(n int64) float64 { return float64(n) / to.at.Sub(from.at).Seconds() }
 		all = append(all, Rate{
 			to.at.Round(sampleInterval).UnixMilli(),

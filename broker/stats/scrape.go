@@ -105,7 +105,9 @@ func (s *Collector) rocketNode() []string {
 // cluster emits the metrics without labels.
 func (c *scrape) cluster() {
 	c.sync = map[image.ShardID]int{}
-	led, held, under := 0, 0, 0
+	led := 0
+	held := 0
+	under := 0
 	for s := range c.img.Shards() {
 		queues := c.img.QueuesOn(s.ID)
 		store, here := c.node.Stores()[s.ID]
@@ -190,9 +192,13 @@ func (c *scrape) countTopic(t *image.Topic, limit int) (left int) {
 		if err != nil {
 			continue // deleted in the meantime
 		}
-		sum.records, sum.written, sum.kept = sum.records+int64(b.End), sum.written+b.Written, sum.kept+b.Bytes
+		sum.records = sum.records + int64(b.End)
+		sum.written = sum.written + b.Written
+		sum.kept = sum.kept + b.Bytes
 		if dirty, ok := store.Backlog(queue(t, number)); ok {
-			sum.compacted, sum.dirty, sum.dirtiest = true, sum.dirty+dirty.Bytes, max(sum.dirtiest, dirty.Ratio)
+			sum.compacted = true
+			sum.dirty = sum.dirty + dirty.Bytes
+			sum.dirtiest = max(sum.dirtiest, dirty.Ratio)
 		}
 		if len(c.queues) == limit {
 			left++

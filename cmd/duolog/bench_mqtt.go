@@ -22,7 +22,10 @@ func (b *benchFlags) mqttCommand(
 	cmd *cobra.Command, clients string,
 	make func(context.Context, workload.Options, *workload.Progress) (workload.Result, error),
 ) *cobra.Command {
-	b.mqtt, b.Topics, b.Queues, b.MQTT.Members = &benchMQTTFlags{}, 1, 1, 1
+	b.mqtt = &benchMQTTFlags{}
+	b.Topics = 1
+	b.Queues = 1
+	b.MQTT.Members = 1
 	f := cmd.Flags()
 	f.StringVarP(&b.protocol, "protocol", "p", "mqtt", "only mqtt")
 	f.StringVarP(&b.Address, "bootstrap", "b", "",

@@ -103,7 +103,9 @@ func (c *consumeFlags) check(cmd *cobra.Command) (err error) {
 			return fmt.Errorf("%w: --%s cannot be combined with --%s", errUsage, both[0], both[1])
 		}
 	}
-	o.Tag, o.SQL, o.AtEnd = c.tag, c.filter, o.AtEnd || !c.follow
+	o.Tag = c.tag
+	o.SQL = c.filter
+	o.AtEnd = o.AtEnd || !c.follow
 	if given("records") {
 		o.Count = c.records
 	}

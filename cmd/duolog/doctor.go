@@ -323,7 +323,9 @@ func (d *doctor) checkLag(ctx context.Context, c *admin.Client) {
 		d.note(verdictWarning, "consumers", "", "cannot list groups: %v", err)
 		return
 	}
-	behind, worst, total := int64(0), "", int64(0)
+	behind := int64(0)
+	worst := ""
+	total := int64(0)
 	for _, g := range groups[:min(len(groups), maxGroups)] {
 		described, err := c.GroupLag(ctx, g.Name)
 		if err != nil {

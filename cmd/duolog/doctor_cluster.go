@@ -124,9 +124,13 @@ func (d *doctor) reportDownNodes(now clusterState) {
 		}
 		return
 	}
-	status, ran, runs := "it does not respond to other nodes", "it", "it runs"
+	status := "it does not respond to other nodes"
+	ran := "it"
+	runs := "it runs"
 	if len(d.down) > 1 {
-		status, ran, runs = "they do not respond to other nodes", "they", "they run"
+		status = "they do not respond to other nodes"
+		ran = "they"
+		runs = "they run"
 	}
 	remedy := fmt.Sprintf("run duolog start where %s ran, with the same settings; if %s, /readyz there shows the cause",
 		ran, runs)

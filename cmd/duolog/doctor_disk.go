@@ -45,8 +45,9 @@ func (v *nodeCheck) checkDisk(values map[string]float64) {
 	if !known {
 		return
 	}
-	percent, free, reserve := int(math.Ceil(used*100)), values["duolog_disk_free_bytes"],
-		values["duolog_disk_reserve_bytes"]
+	percent := int(math.Ceil(used * 100))
+	free := values["duolog_disk_free_bytes"]
+	reserve := values["duolog_disk_reserve_bytes"]
 	limit, _ := strconv.Atoi(v.settings["log.disk.high.watermark"])
 	message := fmt.Sprintf("%s is on a disk that is %d %% full, %s free", cmp.Or(v.fullestDir, v.settings["data.dir"]),
 		percent, mebibytes(free))

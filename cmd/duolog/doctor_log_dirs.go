@@ -36,7 +36,9 @@ func (v *nodeCheck) checkLogDirs(values map[string]float64, metrics string) {
 		v.note(verdictWrong, "lost replicas", "the node's log says why they are not recreated (docs/disks.md)",
 			"%s in no online log directory", count(lost, "shard replica"))
 	}
-	dirs, busiest, highest := logDirRows(metrics), 0.0, -1.0
+	dirs := logDirRows(metrics)
+	busiest := 0.0
+	highest := -1.0
 	if len(dirs) < 2 {
 		return
 	}

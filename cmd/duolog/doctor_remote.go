@@ -20,7 +20,9 @@ const remoteRunbook = "docs/tiered-storage.md#troubleshooting"
 // checkRemote reports the node's access to the object store, its uploads, and the scheduled backups.
 func (v *nodeCheck) checkRemote(values map[string]float64, metrics string) {
 	const what = "object store"
-	store, identity, tiered := "", "", false
+	store := ""
+	identity := ""
+	tiered := false
 	lag, failures := 0., 0
 	for name, value := range values {
 		if strings.HasPrefix(name, "duolog_remote_upload_lag_seconds{") {
@@ -80,12 +82,15 @@ func (v *nodeCheck) checkRemote(values map[string]float64, metrics string) {
 func (v *nodeCheck) noteRemoteProblem(line, identity string) bool {
 	const what = "object store"
 	family, _, _ := strings.Cut(line, "{")
-	topic, partition, end := labelIn(line, "topic"), labelIn(line, "partition"), labelIn(line, "end")
+	topic := labelIn(line, "topic")
+	partition := labelIn(line, "partition")
+	end := labelIn(line, "end")
 	last, _ := strconv.ParseInt(end, 10, 64)
 	records := fmt.Sprintf("topic %q, partition %s, offsets %s to %d", topic, partition, labelIn(line, "first"), last-1)
 	switch family {
 	case "duolog_remote_failure":
-		task, failure := labelIn(line, "task"), labelIn(line, "error")
+		task := labelIn(line, "task")
+		failure := labelIn(line, "error")
 		failure = strings.TrimPrefix(failure, task+" failed: ")
 		v.note(verdictWrong, what, remoteAdvice(task, failure, identity), "%s failed: %s", task, failure)
 	case "duolog_remote_lost_offsets":
@@ -129,7 +134,8 @@ func (v *nodeCheck) checkErasure(values map[string]float64) {
 	pending := func(place string) int64 {
 		return int64(values[`duolog_erasure_pending_bytes{place="`+place+`"}`])
 	}
-	disk, shared := pending("disk"), pending("shared")+pending("unused")
+	disk := pending("disk")
+	shared := pending("shared") + pending("unused")
 	held := pending("held") + pending("inherited")
 	overdue := max(values[`duolog_erasure_overdue_seconds{place="disk"}`],
 		values[`duolog_erasure_overdue_seconds{place="shared"}`])

@@ -258,9 +258,13 @@ func (r *repair) print(out writer, report *repairReport) error {
 		_, err := fmt.Fprintln(out, "nothing to repair")
 		return err
 	}
-	rewrite, remove, lose := "rewrote", "removed", "are lost"
+	rewrite := "rewrote"
+	remove := "removed"
+	lose := "are lost"
 	if r.dryRun {
-		rewrite, remove, lose = "would rewrite", "would remove", "would be lost"
+		rewrite = "would rewrite"
+		remove = "would remove"
+		lose = "would be lost"
 	}
 	repaired := false
 	for _, l := range report.Logs {

@@ -66,10 +66,15 @@ func sourceOf(cmd *cobra.Command) (*mirrorapi.Source, error) {
 	if len(s.Addresses) == 0 {
 		return nil, errNoSource
 	}
-	s.User, s.Password, s.Mechanism = o["login"], o[passwordOption], o["login-mechanism"]
-	s.TLS, s.TLSInsecure, s.TLSAnyHost = o["tls"] == "true", o["tls-insecure"] == "true", o[anyHostOption] != ""
-	s.CAPassword, s.CertificatePassword, s.KeyPassword = o[caPasswordOption], o[certPasswordOption],
-		o[keyPasswordOption]
+	s.User = o["login"]
+	s.Password = o[passwordOption]
+	s.Mechanism = o["login-mechanism"]
+	s.TLS = o["tls"] == "true"
+	s.TLSInsecure = o["tls-insecure"] == "true"
+	s.TLSAnyHost = o[anyHostOption] != ""
+	s.CAPassword = o[caPasswordOption]
+	s.CertificatePassword = o[certPasswordOption]
+	s.KeyPassword = o[keyPasswordOption]
 	var err error
 	if file := o["login-password-file"]; file != "" {
 		if s.Password, err = readPassword(cmd.InOrStdin(), "--source-login-password-file", file); err != nil {

@@ -106,7 +106,9 @@ func printPending(w writer, p *mirrorapi.Pending) {
 }
 
 func printMirror(w writer, s *mirrorapi.Status) error {
-	contact, throttle, groups := "never", "none", map[string]int{}
+	contact := "never"
+	throttle := "none"
+	groups := map[string]int{}
 	if !s.LastContact.IsZero() {
 		contact = timestamp(s.LastContact)
 	}

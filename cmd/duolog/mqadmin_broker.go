@@ -98,7 +98,9 @@ func runBrokerCommand(cmd *cobra.Command, name string, given options) error {
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 	defer cancel()
-	d, flags, one := dial{}, pflag.NewFlagSet("", pflag.ContinueOnError), given["b"]
+	d := dial{}
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	one := given["b"]
 	d.addFlags(flags)
 	address := given["n"]
 	if strings.Contains(one, ":") {

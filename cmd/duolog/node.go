@@ -75,7 +75,8 @@ func writeNodes(w writer, nodes []listedNode) error {
 	for _, n := range nodes {
 		address, reachable := "-", "-"
 		if n.Reachable != nil {
-			address, reachable = n.address(), yesNo(*n.Reachable)
+			address = n.address()
+			reachable = yesNo(*n.Reachable)
 		}
 		table.row(n.ID, orDash(strings.Join(n.Roles, ",")), orDash(n.Rack), address, yesNo(!n.Hidden), reachable)
 	}

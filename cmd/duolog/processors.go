@@ -14,9 +14,13 @@ import (
 // machine or of the cgroup quota, whichever is lower. If the system provides no data, it reports +Inf. The function is
 // not safe for concurrent use.
 func idleProcessors(fs vfs.FS, clock func() time.Time) func() float64 {
-	idle, own, at := idleTime(fs), ownTime(fs), clock()
+	idle := idleTime(fs)
+	own := ownTime(fs)
+	at := clock()
 	return func() float64 {
-		idleBefore, ownBefore, before := idle, own, at
+		idleBefore := idle
+		ownBefore := own
+		before := at
 		idle, own, at = idleTime(fs), ownTime(fs), clock()
 		passed := at.Sub(before).Seconds()
 		if idle == 0 || passed <= 0 {

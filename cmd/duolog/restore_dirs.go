@@ -73,7 +73,9 @@ func (r *restore) bytesBelow(name string) int64 {
 
 // distribute assigns each shard to a directory: the largest first, to the one that has received the least and has room.
 func (r *restore) distribute(shards []backups.Shard) (map[image.ShardID]string, error) {
-	dirs, used, assigned := r.logDirs(), map[string]int64{}, map[image.ShardID]string{}
+	dirs := r.logDirs()
+	used := map[string]int64{}
+	assigned := map[image.ShardID]string{}
 	resumed := map[string]int64{} // an interrupted restore has used this space, which counts as free
 	for _, dir := range dirs {
 		resumed[dir] = r.bytesBelow(path.Join(dir, kraft.ShardsDir))

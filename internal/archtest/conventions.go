@@ -18,7 +18,8 @@ func checkSleeps(m *Module, report func(*File, token.Pos, string, ...any)) {
 		if !file.Test {
 			continue
 		}
-		clock, bubble := file.localName("time"), file.localName(m.Path+"/"+bubbles)
+		clock := file.localName("time")
+		bubble := file.localName(m.Path + "/" + bubbles)
 		ast.Inspect(file.syntax, func(n ast.Node) bool {
 			if call, ok := n.(*ast.CallExpr); ok && selects(call.Fun, bubble) == "Test" {
 				return false
@@ -119,7 +120,9 @@ func checkComments(m *Module, report func(*File, token.Pos, string, ...any)) {
 			packages[file.Dir] = p
 		}
 		if !file.Test && !p.hasSource { // comments in test files no longer count
-			p.first, p.hasSource, p.commented = file, true, false
+			p.first = file
+			p.hasSource = true
+			p.commented = false
 		}
 		if file.Test != p.hasSource && strings.TrimSpace(file.syntax.Doc.Text()) != "" {
 			p.commented = true

@@ -66,7 +66,9 @@ func (i *Issuer) Issue(hosts []string, now time.Time, days int) (keystore []byte
 	const maxCommonName = 64 // RFC 5280
 	c := forHosts(hosts)
 	c.Subject.CommonName = hosts[0][:min(len(hosts[0]), maxCommonName)]
-	c.NotBefore, c.NotAfter, c.BasicConstraintsValid = now.Add(-backdate), expiry, true
+	c.NotBefore = now.Add(-backdate)
+	c.NotAfter = expiry
+	c.BasicConstraintsValid = true
 	c.ExtKeyUsage = ServersAndClients.usages
 	certificate, key, err := generate(c, i)
 	return append(key, certificate...), expiry, err

@@ -101,7 +101,9 @@ func (s *Store) install(credentials Credentials) error {
 	if err != nil {
 		return err
 	}
-	s.credentials, s.current, s.lastError = credentials, fresh, ""
+	s.credentials = credentials
+	s.current = fresh
+	s.lastError = ""
 	log := s.cfg.Logger.Info
 	if time.Until(fresh.Expiry()) < expiryWarning {
 		log = s.cfg.Logger.Warn

@@ -140,7 +140,9 @@ func quantile(q float64, bounds []float64, counts []uint64) float64 {
 	if all == 0 {
 		return math.NaN()
 	}
-	rank, low, below := q*float64(all), 0.0, uint64(0)
+	rank := q * float64(all)
+	low := 0.0
+	below := uint64(0)
 	for i, bound := range bounds {
 		if float64(counts[i]) >= rank && counts[i] > below {
 			return low + (bound-low)*(rank-float64(below))/float64(counts[i]-below)

@@ -127,7 +127,9 @@ func (p *page) row(f *Family, value float64, names ...string) {
 			return
 		}
 	}
-	line, open, ambiguous := append(p.line[:0], f.Name...), byte('{'), false
+	line := append(p.line[:0], f.Name...)
+	open := byte('{')
+	ambiguous := false
 	for _, at := range p.order {
 		value := label(names[at])
 		ambiguous = ambiguous || strings.ContainsAny(value, altered)

@@ -67,7 +67,9 @@ func (s *socket) Read(p []byte) (int, error) {
 	r := &s.reading
 	r.Lock()
 	defer r.Unlock()
-	r.into, r.n, r.err = p, 0, nil
+	r.into = p
+	r.n = 0
+	r.err = nil
 	waited := s.raw.Read(r.try)
 	r.into = nil
 	if err := s.failure("read", waited, r.err); err != nil {
@@ -124,7 +126,9 @@ func (s *socket) Write(p []byte) (int, error) {
 // writeAll writes all buffers. The caller must hold the lock of s.writing.
 func (s *socket) writeAll(pieces [][]byte) (int64, error) {
 	w := &s.writing
-	w.rest, w.n, w.err = pieces, 0, nil
+	w.rest = pieces
+	w.n = 0
+	w.err = nil
 	waited := s.raw.Write(w.try)
 	w.rest, w.one[0] = nil, nil
 	return w.n, s.failure("write", waited, w.err)

@@ -59,7 +59,9 @@ func ParsePopHandle(handle string) (PopHandle, error) {
 	if count < 7 || count > 9 { // the proxy adds the ninth field
 		return PopHandle{}, fmt.Errorf("%w: %q", ErrHandle, text.Short(handle, 64))
 	}
-	fields, numbers, rest := [9]string{}, [9]int64{}, handle
+	fields := [9]string{}
+	numbers := [9]int64{}
+	rest := handle
 	for i := range count {
 		fields[i], rest, _ = strings.Cut(rest, " ")
 		if i == 4 || i == 5 {

@@ -147,7 +147,9 @@ func (p *plain) Next(message []byte) ([]byte, error) {
 	if len(parts) != 3 || !isName(parts[1]) || parts[2] == "" {
 		return nil, ErrMessage
 	}
-	identity, user, password := parts[0], parts[1], parts[2]
+	identity := parts[0]
+	user := parts[1]
+	password := parts[2]
 	c, known := find(p.users, user, scram.SHA256)
 	if !known {
 		if other, knownToo := p.users(user, scram.SHA512); knownToo {

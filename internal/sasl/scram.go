@@ -57,7 +57,9 @@ func (x *scramExchange) first(message string) ([]byte, error) {
 	} else if parts[1] != "" {
 		return nil, ErrMessage
 	}
-	x.name, x.binding, x.nonce = user, parts[0]+","+parts[1]+",", nonce+rand.Text()
+	x.name = user
+	x.binding = parts[0] + "," + parts[1] + ","
+	x.nonce = nonce + rand.Text()
 	x.credential, x.known = find(x.users, user, x.mechanism)
 	response := fmt.Sprintf("r=%s,s=%s,i=%d", x.nonce, base64.StdEncoding.EncodeToString([]byte(x.credential.Salt)),
 		x.credential.Iterations)

@@ -169,7 +169,10 @@ func (d *diskFile) ReadCached(p []byte, off int64) int {
 	}
 	r := cachedReads.Get().(*cachedRead)
 	defer cachedReads.Put(r)
-	r.into, r.off, r.n, r.err = p, off, 0, nil
+	r.into = p
+	r.off = off
+	r.n = 0
+	r.err = nil
 	_ = d.raw.Control(r.call)
 	r.into = nil
 	if errors.Is(r.err, errors.ErrUnsupported) {

@@ -70,7 +70,11 @@ func (n *node) sync() {
 }
 
 // forget marks the node as clean without syncing, as Linux does with dirty pages after a failed sync.
-func (n *node) forget() { n.disk.dirty, n.disk.resized, n.disk.low = nil, false, noCut }
+func (n *node) forget() {
+	n.disk.dirty = nil
+	n.disk.resized = false
+	n.disk.low = noCut
+}
 
 func (n *node) unsynced() bool { return len(n.disk.dirty) > 0 || n.disk.resized }
 
@@ -187,7 +191,8 @@ func (c copier) node(n *node) *node {
 	}}
 	c[n] = out
 	if n.dir {
-		out.entries, out.disk.entries = c.entries(n.entries), c.entries(n.disk.entries)
+		out.entries = c.entries(n.entries)
+		out.disk.entries = c.entries(n.disk.entries)
 	}
 	return out
 }

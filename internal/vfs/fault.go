@@ -58,7 +58,10 @@ func (f *Fault) FailAt(p Point, err error) { f.arm(p, err) }
 func (f *Fault) arm(p Point, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.point, f.pointErr, f.armed, f.fired = p, err, true, false
+	f.point = p
+	f.pointErr = err
+	f.armed = true
+	f.fired = false
 }
 
 // Fired returns the operation at the point of CrashAt or FailAt, if it was reached.

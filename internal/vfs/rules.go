@@ -151,7 +151,9 @@ func (f *Fault) decide(op Op) verdict {
 		f.fired, f.armed = true, false
 		f.firedOp = op
 		v.at(op, f.point.When, f.point.Bytes)
-		v.crash, v.err, v.lose = f.pointErr == nil, f.pointErr, true
+		v.crash = f.pointErr == nil
+		v.err = f.pointErr
+		v.lose = true
 		if v.crash {
 			v.err = ErrCrashed
 		}

@@ -94,8 +94,11 @@ func (w *writer) record(c *rocketcore.GroupChange) (Record, bool) {
 
 func offsetValue(o *rocketcore.CommittedOffset) []byte {
 	v := kmsg.NewOffsetCommitValue()
-	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp = offsetValueVersion, int64(o.Offset),
-		o.LeaderEpoch, short(o.Metadata), o.CommitTime
+	v.Version = offsetValueVersion
+	v.Offset = int64(o.Offset)
+	v.LeaderEpoch = o.LeaderEpoch
+	v.Metadata = short(o.Metadata)
+	v.CommitTimestamp = o.CommitTime
 	if o.Expires > 0 {
 		v.Version, v.ExpireTimestamp = expiringVersion, o.Expires
 	}
@@ -119,13 +122,18 @@ func metadataValue(record []byte) []byte {
 		return nil
 	}
 	v := kmsg.NewGroupMetadataValue()
-	v.Version, v.ProtocolType, v.Generation, v.CurrentStateTimestamp = metadataValueVersion, r.ProtocolType,
-		r.Generation, r.Since
-	v.Protocol, v.Leader = orNull(r.Protocol), orNull(r.Leader)
+	v.Version = metadataValueVersion
+	v.ProtocolType = r.ProtocolType
+	v.Generation = r.Generation
+	v.CurrentStateTimestamp = r.Since
+	v.Protocol = orNull(r.Protocol)
+	v.Leader = orNull(r.Leader)
 	for i := range r.Members {
 		from, m := &r.Members[i], kmsg.NewGroupMetadataValueMember()
-		m.MemberID, m.InstanceID, m.ClientID, m.ClientHost = from.ID, orNull(from.Instance), from.ClientID,
-			from.ClientHost
+		m.MemberID = from.ID
+		m.InstanceID = orNull(from.Instance)
+		m.ClientID = from.ClientID
+		m.ClientHost = from.ClientHost
 		m.RebalanceTimeoutMillis, m.SessionTimeoutMillis = int32(from.Rebalance.Milliseconds()),
 			int32(from.Session.Milliseconds())
 		m.Subscription, m.Assignment = from.Metadata, from.Assignment

@@ -118,8 +118,9 @@ func (c *CreateTopics) decide(d *draft) any {
 			continue
 		}
 		budget -= len(topic.Queues)
-		created.Alias, created.Queues, created.Replicas = topic.Alias, int32(len(topic.Queues)),
-			replicasOf(d.img, topic)
+		created.Alias = topic.Alias
+		created.Queues = int32(len(topic.Queues))
+		created.Replicas = replicasOf(d.img, topic)
 		created.Configs = topic.Configs
 		if !c.ValidateOnly {
 			created.ID = topic.ID

@@ -84,7 +84,8 @@ func (c *ControlMirror) decide(d *draft) any {
 			t.Changed = d.now
 		}
 		if c.Do == RemoveWithTopics && exists && old.ReadOnly() {
-			records, maxEpoch = append(records, image.RemoveTopic(t.Name)), max(maxEpoch, highestEpoch(d.img, topic))
+			records = append(records, image.RemoveTopic(t.Name))
+			maxEpoch = max(maxEpoch, highestEpoch(d.img, topic))
 		}
 		if c.All && c.removes() {
 			records = append(records, image.RemoveMirrorTopic(t.Name))
@@ -132,7 +133,9 @@ func (c *ControlMirror) change(t *image.MirrorTopic, exists, listed bool, source
 	case c.Do == Switch && (t.State != image.Promoting || !listed || len(sourceEnds) != len(t.Partitions)):
 		return reject(ErrMirrorState, "the promotion of topic %q was canceled, or the topic has changed", t.Name)
 	case c.Do == Switch, c.Do == FailOver:
-		t.Detached, t.Forced, t.State = t.State == image.Failed, c.Do == FailOver, image.Switching
+		t.Detached = t.State == image.Failed
+		t.Forced = c.Do == FailOver
+		t.State = image.Switching
 		t.Partitions = slices.Clone(t.Partitions)
 		for i := range min(len(sourceEnds), len(t.Partitions)) {
 			t.Partitions[i].SourceEnd = sourceEnds[i]

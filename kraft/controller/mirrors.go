@@ -157,7 +157,9 @@ func (r *MirrorReport) apply(t image.MirrorTopic, now int64) *image.MirrorTopic 
 		t.Partitions = slices.Clone(t.Partitions)
 		for _, stopped := range r.Stopped {
 			if p := t.Partition(stopped.Partition); p != nil && !p.Stopped {
-				p.Stopped, p.End, p.Aborted = true, stopped.End, stopped.Aborted
+				p.Stopped = true
+				p.End = stopped.End
+				p.Aborted = stopped.Aborted
 			}
 		}
 	}

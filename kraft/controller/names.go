@@ -80,7 +80,8 @@ func errReserved(name string) error {
 }
 
 func checkSpelling(name string, origin image.Origin, internal bool) error {
-	kafka, rocket := image.KafkaLegal(name), image.RocketMQLegal(name)
+	kafka := image.KafkaLegal(name)
+	rocket := image.RocketMQLegal(name)
 	switch {
 	case internal || origin == image.ByBroker:
 		if kafka || rocket {

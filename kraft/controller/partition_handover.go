@@ -63,7 +63,9 @@ func (c *AdvanceMove) decide(d *draft) any {
 		return reject(ErrStalePlan, "the move of partition %d of %q was cancelled, completed or attempted again",
 			c.Partition, t.Name)
 	}
-	e, m, result := newMoveEdit(d, t), *current, &AdvanceMoveResult{}
+	e := newMoveEdit(d, t)
+	m := *current
+	result := &AdvanceMoveResult{}
 	defer e.save()
 	m.Attempt = 0
 	if c.Step != AbandonHandover {

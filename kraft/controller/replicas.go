@@ -234,7 +234,9 @@ func (c *SettleReplicas) decide(d *draft) any {
 		return nil
 	}
 	next := *s
-	next.Settled, next.Retiring, next.Before = c.Version, nil, nil
+	next.Settled = c.Version
+	next.Retiring = nil
+	next.Before = nil
 	d.put(&next)
 	return nil
 }

@@ -164,7 +164,9 @@ func replaceTopic(d *draft, topic *image.Topic, keepAs string) error {
 		return err
 	}
 	kept := *topic
-	kept.Name, kept.Alias, kept.Internal = keepAs, "", false
+	kept.Name = keepAs
+	kept.Alias = ""
+	kept.Internal = false
 	kept.Configs = maps.Clone(topic.Configs)
 	delete(kept.Configs, image.Alias)
 	d.put(&kept)

@@ -115,7 +115,9 @@ func (c *RegisterSchema) decide(d *draft) any {
 	next := draft{img: d.img, now: d.now}
 	if old, exists := all.Version(c.Subject, c.Version); exists && c.Replace {
 		if old.ID == c.ID && SameSchema(&all.SchemaOf(old).SchemaContent, &c.Content) {
-			v.Version, v.ID, v.Created = old.Version, old.ID, old.Created
+			v.Version = old.Version
+			v.ID = old.ID
+			v.Created = old.Created
 			d.put(v)
 			return v
 		}

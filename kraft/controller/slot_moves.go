@@ -118,7 +118,9 @@ func (step SlotStep) Apply(s *image.Slot) *image.Slot {
 	case SwitchSlots:
 		next.Shard, next.Peer = s.Peer, s.Shard
 	case FinishSlots:
-		next.Epoch, next.Phase, next.Peer = s.Epoch, image.SlotStable, 0
+		next.Epoch = s.Epoch
+		next.Phase = image.SlotStable
+		next.Peer = 0
 	}
 	return next
 }

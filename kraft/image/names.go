@@ -47,7 +47,8 @@ func Collapse(name string) string { return strings.ReplaceAll(name, ".", "_") }
 //	%DLQ%billing     → dlq.billing for Kafka
 //	tenant%orders    → tenant.orders for Kafka
 func DefaultAlias(name string) string {
-	kafka, rocket := KafkaLegal(name), RocketMQLegal(name)
+	kafka := KafkaLegal(name)
+	rocket := RocketMQLegal(name)
 	switch {
 	case kafka == rocket:
 		return ""

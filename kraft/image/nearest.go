@@ -45,7 +45,9 @@ func NearestWithin(changes int, name string, names iter.Seq[string]) (nearest st
 			continue // only an exact match could be closer
 		}
 		if d := distance(name, candidate, limit); d < limit {
-			nearest, found, limit = candidate, true, d
+			nearest = candidate
+			found = true
+			limit = d
 		}
 		if limit == 0 {
 			break
@@ -61,7 +63,9 @@ func distance(a, b string, limit int) int {
 		return limit
 	}
 	var rows [3][MaxNameBytes + 2]uint8
-	before, last, row := &rows[0], &rows[1], &rows[2]
+	before := &rows[0]
+	last := &rows[1]
+	row := &rows[2]
 	for j := range min(len(b), limit+1) + 1 {
 		row[j] = uint8(min(j, limit))
 	}

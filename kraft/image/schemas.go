@@ -245,7 +245,8 @@ func (s *Schemas) records(yield func(Record) bool) bool {
 
 // putSchemaRecord replaces or removes a record of the registry.
 func (i *Image) putSchemaRecord(r Record) {
-	next, key := *i.Schemas(), RecordKey(r)
+	next := *i.Schemas()
+	key := RecordKey(r)
 	update := func(r Record, by int) {
 		hash := uint64(by) * recordHash(key, encodeValue(r))
 		i.records, i.hash = i.records+by, i.hash+hash

@@ -80,7 +80,8 @@ func PlanSlots(img *image.Image, leaving func(*image.Shard) bool) (moves []SlotM
 		}
 	}
 	for {
-		from, to := slices.MaxFunc(staying, compareSlotLoads), slices.MinFunc(staying, compareSlotLoads)
+		from := slices.MaxFunc(staying, compareSlotLoads)
+		to := slices.MinFunc(staying, compareSlotLoads)
 		if from.slots-to.slots <= 1 || len(from.movable) == 0 {
 			return moves
 		}

@@ -82,7 +82,8 @@ func (d *Destination) Layout(ctx context.Context, topics []string) (*source.Layo
 	if len(wanted) == 0 {
 		return layout, nil
 	}
-	starts, ends := d.listOffsets(ctx, wanted, earliest), d.listOffsets(ctx, wanted, latest)
+	starts := d.listOffsets(ctx, wanted, earliest)
+	ends := d.listOffsets(ctx, wanted, latest)
 	for name, numbers := range wanted {
 		for _, number := range numbers {
 			end, ok := ends[partition{name, number}]
@@ -261,9 +262,13 @@ func (d *Destination) Scan(ctx context.Context, at source.Address, from int64) (
 		return nil, err
 	}
 	wanted := kmsg.NewFetchRequestTopicPartition()
-	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = at.Queue.Number, from, partitionBytes
+	wanted.Partition = at.Queue.Number
+	wanted.FetchOffset = from
+	wanted.PartitionMaxBytes = partitionBytes
 	r := kmsg.NewPtrFetchRequest()
-	r.ReplicaID, r.MaxBytes, r.SessionEpoch = -1, partitionBytes, -1
+	r.ReplicaID = -1
+	r.MaxBytes = partitionBytes
+	r.SessionEpoch = -1
 	r.Topics = []kmsg.FetchRequestTopic{
 		{Topic: at.Topic, TopicID: route.id, Partitions: []kmsg.FetchRequestTopicPartition{wanted}},
 	}

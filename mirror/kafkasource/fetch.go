@@ -169,15 +169,21 @@ func (l *lane) read(ctx context.Context, cursors []*source.Cursor, maxBytes int)
 
 func (l *lane) request(cursors []*source.Cursor, maxBytes int) *kmsg.FetchRequest {
 	r := kmsg.NewPtrFetchRequest()
-	r.ReplicaID, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.SessionEpoch = -1, fetchWaitMs, 1, int32(maxBytes), -1
+	r.ReplicaID = -1
+	r.MaxWaitMillis = fetchWaitMs
+	r.MinBytes = 1
+	r.MaxBytes = int32(maxBytes)
+	r.SessionEpoch = -1
 	each := int32(min(max(maxBytes/len(cursors), partitionBytes), maxBytes))
 	for _, c := range cursors {
 		if n := len(r.Topics); n == 0 || r.Topics[n-1].Topic != c.Topic {
 			r.Topics = append(r.Topics, kmsg.FetchRequestTopic{Topic: c.Topic, TopicID: l.ids[c.Topic]})
 		}
 		p, t := kmsg.NewFetchRequestTopicPartition(), &r.Topics[len(r.Topics)-1]
-		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = c.Queue.Number, l.epochs[c], c.Offset,
-			each
+		p.Partition = c.Queue.Number
+		p.CurrentLeaderEpoch = l.epochs[c]
+		p.FetchOffset = c.Offset
+		p.PartitionMaxBytes = each
 		t.Partitions = append(t.Partitions, p)
 	}
 	return r
@@ -192,7 +198,8 @@ func (s *Source) locate(ctx context.Context, cursors []*source.Cursor) (chunks [
 	for _, c := range cursors {
 		wanted[c.Topic] = append(wanted[c.Topic], c.Queue.Number)
 	}
-	starts, ends := s.listOffsets(ctx, wanted, earliest), s.listOffsets(ctx, wanted, latest)
+	starts := s.listOffsets(ctx, wanted, earliest)
+	ends := s.listOffsets(ctx, wanted, latest)
 	for _, c := range cursors {
 		at := partition{c.Topic, c.Queue.Number}
 		end, known := ends[at]

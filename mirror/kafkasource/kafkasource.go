@@ -154,7 +154,8 @@ func (s *Source) addOffsets(ctx context.Context, topics []source.Topic) {
 			wanted[t.Name] = append(wanted[t.Name], p.Number)
 		}
 	}
-	starts, ends := s.listOffsets(ctx, wanted, earliest), s.listOffsets(ctx, wanted, latest)
+	starts := s.listOffsets(ctx, wanted, earliest)
+	ends := s.listOffsets(ctx, wanted, latest)
 	for _, t := range topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]

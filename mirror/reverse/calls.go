@@ -87,7 +87,10 @@ func (s *Service) serveProgress(ctx context.Context, from rpc.Origin, mirror *st
 		if err != nil || g == nil {
 			continue
 		}
-		p.Lag, p.Lost, p.Foreign, p.Duplicates = max(int64(summary.End)-g.Next, 0), g.Lost, g.Foreign, g.Duplicates
+		p.Lag = max(int64(summary.End)-g.Next, 0)
+		p.Lost = g.Lost
+		p.Foreign = g.Foreign
+		p.Duplicates = g.Duplicates
 		p.Undecided = !p.Drained && store.IsFrozen(l.queue) &&
 			(summary.Stable < summary.End || len(store.PreparedIn(l.queue)) > 0)
 		all = append(all, p)

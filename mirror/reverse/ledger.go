@@ -77,7 +77,9 @@ func (l *ledger) note(r run, remote int64) {
 	switch {
 	case l.open():
 		last := &l.Spans[n-1]
-		last.LocalEnd, last.RemoteEnd, last.Kind = s.LocalEnd, max(last.RemoteEnd, s.RemoteEnd), mixed
+		last.LocalEnd = s.LocalEnd
+		last.RemoteEnd = max(last.RemoteEnd, s.RemoteEnd)
+		last.Kind = mixed
 		return
 	case l.Unmatched > 0 && l.Late < remote:
 		s.Remote, s.Kind = l.Late, mixed
@@ -144,7 +146,9 @@ func (l *ledger) truncate(end int64) (cut *span) {
 		if last.Kind == linear {
 			last.LocalEnd, last.RemoteEnd = last.Local+end-last.Remote, end
 		} else {
-			cut, end, l.Spans = new(*last), last.Remote, l.Spans[:n-1]
+			cut = new(*last)
+			end = last.Remote
+			l.Spans = l.Spans[:n-1]
 		}
 	}
 	l.Next = l.Base

@@ -195,7 +195,9 @@ func (s *Service) planTopic(
 		planned.Change = fmt.Sprintf("gets %d more partitions", missing)
 	}
 	if _, running := d.img.Reversed(t.TopicID); running != nil { // the status has its lag and losses
-		planned.Offsets, deleted, foreign = -1, 0, 0
+		planned.Offsets = -1
+		deleted = 0
+		foreign = 0
 	}
 	p.Topics = append(p.Topics, planned)
 	if deleted > 0 {

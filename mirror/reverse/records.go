@@ -96,7 +96,9 @@ func (l *lane) eachRecord(ctx context.Context, from, to int64, visit func(offset
 
 // readBatch reads the records of the next Kafka batch: at least one, and no more than fit into maxBytes.
 func (l *lane) readBatch(ctx context.Context, from, to int64, maxBytes int) (*chunk, error) {
-	c, runs, full := &chunk{bytes: message.BatchHeaderBytes}, 0, false
+	c := &chunk{bytes: message.BatchHeaderBytes}
+	runs := 0
+	full := false
 	next, err := l.eachBatch(ctx, from, to, func(f *rocketcore.Found) (bool, error) {
 		records, err := delivery.KafkaBatch(l.Env, f).Iterate(message.Limits{})
 		if err != nil {

@@ -103,7 +103,9 @@ func partitionsOf(img *image.Image, m *image.Mirror, topics []image.ReversedTopi
 		if mirrored, ok := img.MirrorOf(topic); ok {
 			for _, copied := range mirrored.Partitions {
 				p := add(copied.Partition, copied.Broker, copied.Queue)
-				p.base, p.trailed, p.at.TopicID = copied.End, p.rocketMQ, mirrored.SourceID
+				p.base = copied.End
+				p.trailed = p.rocketMQ
+				p.at.TopicID = mirrored.SourceID
 			}
 		}
 		for _, added := range t.Added {

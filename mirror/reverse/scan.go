@@ -143,14 +143,19 @@ func (l *lane) rewind(ctx context.Context, end int64) error {
 			return fmt.Errorf("%w: it ends at offset %d instead of %d", errTruncated, end, l.ledger.Scanned)
 		}
 		cut.LocalEnd, cut.RemoteEnd = offsets[end-cut.Remote], end
-		g.Spans, g.Next, g.Scanned = append(g.Spans, *cut), cut.LocalEnd, end
+		g.Spans = append(g.Spans, *cut)
+		g.Next = cut.LocalEnd
+		g.Scanned = end
 	}
 	if g.Producer.ID >= 0 {
 		renew(&g.Producer)
 	}
 	l.Log.Warn("the source has lost records, which are copied back again", "mirror", l.mirror, "topic", l.topic,
 		"partition", l.queue.Number, "from", g.Next, "to", l.ledger.Next)
-	l.ledger, l.acknowledged, l.shortSince, l.late = g, 0, time.Time{}, lateWindow{}
+	l.ledger = g
+	l.acknowledged = 0
+	l.shortSince = time.Time{}
+	l.late = lateWindow{}
 	l.mu.Lock()
 	clear(l.translated)
 	l.mu.Unlock()

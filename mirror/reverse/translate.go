@@ -91,7 +91,9 @@ func (l *lane) translateByCount(ctx context.Context, s *span, offset int64) (tra
 // compaction or retention has removed that, and is unconsumed if it is a late message.
 func (l *lane) translateByContent(ctx context.Context, g *ledger, s *span, offset int64) (translation, error) {
 	withTimestamp := l.rocketMQ || !l.settings().LogAppendTime
-	consumed, unconsumed, before := map[uint64]int{}, map[uint64]int{}, int64(0)
+	consumed := map[uint64]int{}
+	unconsumed := map[uint64]int{}
+	before := int64(0)
 	err := l.eachRecord(ctx, s.Local, s.LocalEnd, func(at int64, r *message.Record) {
 		if at < offset {
 			before++

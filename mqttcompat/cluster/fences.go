@@ -206,7 +206,9 @@ func (l *leader) scheduleSweep() {
 }
 
 func (r *round) beginSweep() {
-	l, owned, topics := r.leader, maps.Clone(r.owned), slices.Collect(maps.Keys(r.retained.topics))
+	l := r.leader
+	owned := maps.Clone(r.owned)
+	topics := slices.Collect(maps.Keys(r.retained.topics))
 	l.helpers.Go(func() {
 		var clients []string
 		for _, o := range owned {

@@ -142,7 +142,8 @@ func (l *leader) serve() error {
 			moved = l.store.MovesChanged()
 		case <-changed:
 			img := l.svc.Image()
-			changed, live = l.svc.Changed(img.Version()), r.disconnectOrphans(img, live)
+			changed = l.svc.Changed(img.Version())
+			live = r.disconnectOrphans(img, live)
 		}
 		for more := true; more; {
 			select {

@@ -102,9 +102,12 @@ func (r *round) followMoves() {
 	}
 	// States fails only if its callback does.
 	if completed != r.completedMoves {
-		r.retained, r.owned, r.members = retainedIndex{}, map[string]Owner{}, map[string]int{}
+		r.retained = retainedIndex{}
+		r.owned = map[string]Owner{}
+		r.members = map[string]int{}
 		_ = r.store.States(allRecords, func(key string, value []byte) error {
-			_, _ = r.loadRetained(key, value), r.loadOwned(key) // load has logged the invalid ones
+			_ = r.loadRetained(key, value)
+			_ = r.loadOwned(key) // load has logged the invalid ones
 			return nil
 		})
 	}

@@ -45,7 +45,8 @@ func (r *round) target(q Queue) *target {
 		t = &target{}
 		if at, ok := route.Locate(r.svc.Image(), message.Queue(q)); ok {
 			_, err := r.store.Bounds(at.Queue)
-			t.open, t.settings = err == nil && !r.isMoving(q), r.svc.SettingsOf(at.Topic)
+			t.open = err == nil && !r.isMoving(q)
+			t.settings = r.svc.SettingsOf(at.Topic)
 		}
 		if r.appends.queues == nil {
 			r.appends.queues = map[Queue]*target{}
@@ -65,7 +66,9 @@ func (r *round) unopened(q Queue) Result {
 }
 
 func (r *round) publish(op *Op, result *Result) {
-	t, size, once := r.target(op.Queue), RecordBytes(&op.Record), op.Owner.Epoch != 0
+	t := r.target(op.Queue)
+	size := RecordBytes(&op.Record)
+	once := op.Owner.Epoch != 0
 	if !t.open {
 		*result = r.unopened(op.Queue)
 		return
@@ -81,7 +84,9 @@ func (r *round) publish(op *Op, result *Result) {
 		b = &batch{to: t, bytes: message.BatchHeaderBytes}
 		r.appends.batches = append(r.appends.batches, b)
 	}
-	b.ops, b.results, b.bytes = append(b.ops, op), append(b.results, result), b.bytes+size
+	b.ops = append(b.ops, op)
+	b.results = append(b.results, result)
+	b.bytes = b.bytes + size
 	t.last = b
 	if once {
 		t.last = nil

@@ -53,7 +53,9 @@ func readRetained(value []byte) (at Position, expires int64, batch []byte, err e
 	in := fields.Reader{Rest: value}
 	version := in.U8()
 	copy(at.Queue.Topic[:], in.Bytes(len(at.Queue.Topic)))
-	at.Queue.Number, at.Offset, expires = int32(in.U32()), message.Offset(in.I64()), in.I64()
+	at.Queue.Number = int32(in.U32())
+	at.Offset = message.Offset(in.I64())
+	expires = in.I64()
 	if in.Failed || version != retainedVersion {
 		return at, 0, nil, errors.New("truncated record or unknown version")
 	}

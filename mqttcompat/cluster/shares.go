@@ -234,7 +234,8 @@ func (m *member) Acquisition(int) (rocketcore.Acquisition, bool) {
 			case size >= 4*readBytes:
 				return rocketcore.Full
 			}
-			m.taken[at], size = r.Clone(), size+RecordBytes(r)
+			m.taken[at] = r.Clone()
+			size = size + RecordBytes(r)
 			return rocketcore.Take
 		},
 	}, true

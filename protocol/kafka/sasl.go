@@ -211,7 +211,9 @@ func (l *authState) next(conn *Conn, message []byte) ([]byte, error) {
 		if bounded, ok := l.exchange.(interface{ Expiry() time.Time }); ok {
 			l.expires = bounded.Expiry()
 		}
-		l.user, l.exchange, l.since = user, nil, time.Now()
+		l.user = user
+		l.exchange = nil
+		l.since = time.Now()
 		conn.wire.SetPrincipal("User:" + user)
 		conn.wire.SetAuthCheck(l.check)
 		conn.wire.LimitFrames(0)

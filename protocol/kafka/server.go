@@ -210,7 +210,9 @@ func (a *API) unsupportedVersion() Response {
 	response := kmsg.NewPtrApiVersionsResponse()
 	response.ErrorCode = errorUnsupportedVersion
 	key := kmsg.NewApiVersionsResponseApiKey()
-	key.ApiKey, key.MinVersion, key.MaxVersion = int16(a.Key), a.Min, a.Max
+	key.ApiKey = int16(a.Key)
+	key.MinVersion = a.Min
+	key.MaxVersion = a.Max
 	response.ApiKeys = append(response.ApiKeys, key)
 	return response
 }

@@ -217,7 +217,8 @@ func (r *reader) outcome(p *Properties, allowed uint64) (reason Reason) {
 }
 
 func (p *Connect) decode(r *reader) {
-	name, level := r.text(), r.u8()
+	name := r.text()
+	level := r.u8()
 	switch {
 	case name != "MQTT" && name != "MQIsdp":
 		r.fail(MalformedPacket, "the protocol name is %.20q", name)
@@ -229,7 +230,10 @@ func (p *Connect) decode(r *reader) {
 	}
 	p.Version, r.version = Version(level), Version(level)
 	flags := r.u8()
-	hasWill, willQoS, hasUser, hasPassword := flags&4 != 0, flags>>3&3, flags&0x80 != 0, flags&0x40 != 0
+	hasWill := flags&4 != 0
+	willQoS := flags >> 3 & 3
+	hasUser := flags&0x80 != 0
+	hasPassword := flags&0x40 != 0
 	if flags&1 != 0 || willQoS == 3 || !hasWill && flags&0x38 != 0 || p.Version == V311 && hasPassword && !hasUser {
 		r.fail(MalformedPacket, "invalid connect flags 0x%02x", flags)
 	}
@@ -239,7 +243,8 @@ func (p *Connect) decode(r *reader) {
 	if hasWill {
 		p.Will = &Publish{QoS: willQoS, Retain: flags&0x20 != 0}
 		p.Will.Properties.decode(r, willProperties)
-		p.Will.Topic, p.Will.Payload = r.text(), r.binary()
+		p.Will.Topic = r.text()
+		p.Will.Payload = r.binary()
 		if !ValidName(p.Will.Topic) {
 			r.fail(InvalidTopicName, "the will topic is empty or contains a wildcard")
 		}
@@ -253,7 +258,8 @@ func (p *Connect) decode(r *reader) {
 }
 
 func (p *ConnAck) decode(r *reader) {
-	flags, code := r.u8(), r.u8()
+	flags := r.u8()
+	code := r.u8()
 	p.SessionPresent, p.Reason = flags == 1, Reason(code)
 	switch {
 	case flags > 1 || r.version != V5 && int(code) >= len(returnCodes):
@@ -265,7 +271,9 @@ func (p *ConnAck) decode(r *reader) {
 }
 
 func (p *Publish) decode(r *reader) {
-	p.Dup, p.QoS, p.Retain = r.flags&8 != 0, r.flags>>1&3, r.flags&1 != 0
+	p.Dup = r.flags&8 != 0
+	p.QoS = r.flags >> 1 & 3
+	p.Retain = r.flags&1 != 0
 	if p.QoS == 3 || p.QoS == 0 && p.Dup {
 		r.fail(MalformedPacket, "invalid flags 0x%x", r.flags)
 	}
@@ -292,7 +300,8 @@ func (p *Subscribe) decode(r *reader) {
 	p.ID = r.id()
 	p.Properties.decode(r, subscribeProperties)
 	for r.more(len(p.Subscriptions)) {
-		filter, options := r.text(), r.u8()
+		filter := r.text()
+		options := r.u8()
 		s := Subscription{filter, options & 3, options&4 != 0, options&8 != 0, options >> 4 & 3}
 		switch {
 		case options>>6 != 0 || r.version != V5 && options > 2:

@@ -126,7 +126,9 @@ func (l *link) run() {
 		}
 		conn, err := l.open()
 		if err == nil {
-			pause, connected, gone = 0, true, false
+			pause = 0
+			connected = true
+			gone = false
 			err = l.serve(conn)
 		} else if connected && !gone && isProcessGone(err) {
 			gone = true
@@ -396,7 +398,9 @@ func writeFrames(conn net.Conn, frames []outgoing, timeout time.Duration) error 
 	add := func(piece []byte) error {
 		for size+len(piece) > writeStep {
 			part := writeStep - size
-			step, size, piece = append(step, piece[:part]), writeStep, piece[part:]
+			step = append(step, piece[:part])
+			size = writeStep
+			piece = piece[part:]
 			if err := flush(); err != nil {
 				return err
 			}

@@ -97,7 +97,10 @@ func (a Result) Then(f func(ctx context.Context, response *Command) *Command) Re
 // Instead returns a Result of the same kind whose response is produced by f, which usually wraps a.Await. f may block
 // and must not depend on the request's frame.
 func (a Result) Instead(f func(ctx context.Context) *Command) Result {
-	a.now, a.event, a.wait, a.inline = nil, nil, f, false
+	a.now = nil
+	a.event = nil
+	a.wait = f
+	a.inline = false
 	return a
 }
 

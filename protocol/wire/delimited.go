@@ -55,6 +55,9 @@ func (c *Conn) Upgrade(handshake func(net.Conn) (net.Conn, error)) error {
 	if err != nil {
 		return c.midFrame(err)
 	}
-	c.stream, c.in, c.cork, c.upgraded = upgraded, newInput(upgraded), nil, true
+	c.stream = upgraded
+	c.in = newInput(upgraded)
+	c.cork = nil
+	c.upgraded = true
 	return nil
 }

@@ -61,7 +61,9 @@ func (c *Conn) drain() {
 	c.mu.Unlock()
 	tick := time.NewTicker(quietTime)
 	defer tick.Stop()
-	began, wasIdle, frames := time.Now(), c.Queued() == 0 && !c.currentGrace().isBusy(), 0
+	began := time.Now()
+	wasIdle := c.Queued() == 0 && !c.currentGrace().isBusy()
+	frames := 0
 	for {
 		select {
 		case <-tick.C:

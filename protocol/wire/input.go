@@ -59,7 +59,9 @@ func (in *input) free() {
 	if in.buf != nil {
 		inputBuffers.Put(in.buf)
 	}
-	in.buf, in.from, in.to = nil, 0, 0
+	in.buf = nil
+	in.from = 0
+	in.to = 0
 }
 
 // fill blocks until it has appended at least one byte to the buffer, which must not be full.

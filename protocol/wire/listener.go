@@ -212,7 +212,9 @@ func (l *Listener) limitOf(ip netip.Addr) int {
 func (l *Listener) SetMaxConnections(total, perIP int, overrides map[netip.Addr]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.opts.MaxConnections, l.opts.MaxConnectionsPerIP, l.overrides = total, perIP, overrides
+	l.opts.MaxConnections = total
+	l.opts.MaxConnectionsPerIP = perIP
+	l.overrides = overrides
 }
 
 func (l *Listener) logRejection(c *Conn, reason string) {

@@ -88,7 +88,9 @@ func (c *Conn) becomeWriter(size int64) bool {
 	if c.writing || c.writeErr != nil {
 		return false
 	}
-	c.writing, c.pendingReplies, c.queuedBytes = true, c.pendingReplies+1, c.queuedBytes+size
+	c.writing = true
+	c.pendingReplies = c.pendingReplies + 1
+	c.queuedBytes = c.queuedBytes + size
 	return true
 }
 
@@ -361,7 +363,9 @@ func (c *Conn) endWriting(cause error) {
 	for _, q := range c.queue {
 		q.frame.Release()
 	}
-	c.queue, c.queuedBytes, c.pendingReplies = nil, 0, 0
+	c.queue = nil
+	c.queuedBytes = 0
+	c.pendingReplies = 0
 	c.wakeWaiting()
 }
 

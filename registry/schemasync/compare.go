@@ -157,7 +157,8 @@ func (c *comparison) compareTarget() {
 func (c *comparison) compareSource() {
 	var deleted []*Version
 	for _, v := range c.source.ordered(nil) {
-		copied, holder := c.target.versions[v.key()], c.ids[v.idKey()]
+		copied := c.target.versions[v.key()]
+		holder := c.ids[v.idKey()]
 		if c.removed[v.key()] {
 			copied = nil
 		}
@@ -186,7 +187,8 @@ func (c *comparison) compareSource() {
 
 // compareSettings keeps the settings that were made at the target, unless the source has others of the same name.
 func (c *comparison) compareSettings(scope string) {
-	original, current := c.source.settings[scope].withoutOrigin(), c.target.settings[scope].withoutOrigin()
+	original := c.source.settings[scope].withoutOrigin()
+	current := c.target.settings[scope].withoutOrigin()
 	copied := c.origin != "" && c.target.settings[scope][Origin] == c.origin
 	if c.target.subjects[scope] && !c.kept[scope] {
 		clear(current) // they are removed with the last version

@@ -246,7 +246,10 @@ func (r *reader) readVersion(ctx context.Context, subject string, number int32, 
 	metadata, metadataErr := CanonicalObject(v.Metadata)
 	ruleSet, ruleSetErr := CanonicalObject(v.RuleSet)
 	v.Metadata, v.RuleSet = json.RawMessage(metadata), json.RawMessage(ruleSet)
-	v.Subject, v.Version, v.Type, v.Origin = subject, number, cmp.Or(v.Type, "AVRO"), ""
+	v.Subject = subject
+	v.Version = number
+	v.Type = cmp.Or(v.Type, "AVRO")
+	v.Origin = ""
 	return cmp.Or(metadataErr, ruleSetErr)
 }
 

@@ -26,8 +26,10 @@ var configFields = []struct {
 // SetAccessConfig serves UPDATE_AND_CREATE_ACL_CONFIG.
 func SetAccessConfig(ctx context.Context, r *handler.Request) error {
 	fields := r.Reader()
-	name, secret := fields.String("accessKey"), fields.OptionalString("secretKey")
-	admin, from := fields.OptionalBool("admin", false), fields.OptionalString("whiteRemoteAddress")
+	name := fields.String("accessKey")
+	secret := fields.OptionalString("secretKey")
+	admin := fields.OptionalBool("admin", false)
+	from := fields.OptionalString("whiteRemoteAddress")
 	_, exists := r.Node.Image().User(name)
 	switch {
 	case fields.Err() != nil:

@@ -24,8 +24,11 @@ func OfferBackup(ctx context.Context, r *handler.Request) *remoting.Command {
 // ReadBackup serves DUOLOG_READ_BACKUP.
 func ReadBackup(ctx context.Context, r *handler.Request) *remoting.Command {
 	h := r.Reader()
-	log, id, file := h.OptionalString("log"), h.OptionalString("copy"), h.OptionalString("file")
-	off, bytes := h.OptionalInt64("offset", 0), h.OptionalInt64("bytes", 0)
+	log := h.OptionalString("log")
+	id := h.OptionalString("copy")
+	file := h.OptionalString("file")
+	off := h.OptionalInt64("offset", 0)
+	bytes := h.OptionalInt64("bytes", 0)
 	if err := h.Err(); err != nil {
 		return r.Fail(err)
 	}

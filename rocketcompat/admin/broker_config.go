@@ -23,7 +23,9 @@ import (
 // RocketMQ's tools expect and all that SetNodeConfig accepts, but only those that have an effect. The node's Kafka
 // address is added as a duolog extension.
 func BrokerConfig(r *handler.Request) *remoting.Command {
-	f, img, endpoint := r.Node, r.Node.Image(), r.Caller.Endpoint
+	f := r.Node
+	img := r.Node.Image()
+	endpoint := r.Caller.Endpoint
 	s, err := f.Shard(img, endpoint, "")
 	if err != nil {
 		return r.Fail(err)

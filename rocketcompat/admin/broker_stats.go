@@ -17,7 +17,8 @@ import (
 // reads twice counts once.
 func BrokerStats(r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	name, key := fields.String("statsName"), fields.String("statsKey")
+	name := fields.String("statsName")
+	key := fields.String("statsKey")
 	f, img := r.Node, r.Node.Image()
 	s, err := f.Shard(img, r.Caller.Endpoint, "")
 	if err := cmp.Or(fields.Err(), err); err != nil {

@@ -19,7 +19,9 @@ import (
 // responds with the result.
 func ConsumeDirectly(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	group, client, id := fields.String("consumerGroup"), fields.String("clientId"), fields.String("msgId")
+	group := fields.String("consumerGroup")
+	client := fields.String("clientId")
+	id := fields.String("msgId")
 	topic := fields.OptionalString("topic")
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)
@@ -50,7 +52,9 @@ func ConsumeDirectly(ctx context.Context, r *handler.Request) *remoting.Command 
 // address or id, for their offsets in a topic.
 func ConsumerStatus(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	topic, group, client := fields.String("topic"), fields.String("group"), fields.OptionalString("clientAddr")
+	topic := fields.String("topic")
+	group := fields.String("group")
+	client := fields.OptionalString("clientAddr")
 	_, err := r.Topic(r.Node.Image(), topic)
 	if err := cmp.Or(fields.Err(), err); err != nil {
 		return r.Fail(err)

@@ -49,12 +49,15 @@ func brokers(f *handler.Node, endpoint route.Endpoint) remoting.ClusterInfo {
 // BrokerMembers serves GET_BROKER_MEMBER_GROUP.
 func BrokerMembers(r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	cluster, broker := fields.String("clusterName"), fields.String("brokerName")
+	cluster := fields.String("clusterName")
+	broker := fields.String("brokerName")
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)
 	}
 	var response remoting.BrokerMemberGroup
-	response.Members.Name, response.Members.Cluster, response.Members.Addresses = broker, cluster, map[int64]string{}
+	response.Members.Name = broker
+	response.Members.Cluster = cluster
+	response.Members.Addresses = map[int64]string{}
 	for _, b := range brokers(r.Node, r.Caller.Endpoint).Brokers {
 		if b.Name == broker && r.Node.IsCluster(cluster) {
 			response.Members.Addresses = b.Addresses

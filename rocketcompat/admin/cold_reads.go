@@ -16,7 +16,9 @@ import (
 
 // ShowColdReads serves GET_COLD_DATA_FLOW_CTR_INFO.
 func ShowColdReads(r *handler.Request) *remoting.Command {
-	f, img, o := r.Node, r.Node.Image(), r.Node.Options().ColdReads
+	f := r.Node
+	img := r.Node.Image()
+	o := r.Node.Options().ColdReads
 	endpoint, broker := handler.Named(r)
 	s, store, err := f.Led(img, endpoint, broker)
 	if err != nil {
@@ -76,7 +78,8 @@ func alterColdThreshold(ctx context.Context, r *handler.Request, group string, o
 		return err
 	}
 	img := f.Image()
-	configs, broker := route.GroupConfigs(img, group), addressedName(f, img, r.Caller.Endpoint)
+	configs := route.GroupConfigs(img, group)
+	broker := addressedName(f, img, r.Caller.Endpoint)
 	change := controller.ConfigChange{Name: group, Ops: []controller.ConfigOp{op}}
 	switch common, set := configs[op.Name]; {
 	case broker == "":

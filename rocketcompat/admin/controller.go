@@ -27,7 +27,8 @@ import (
 // this node advertises itself if they cannot reach the leader.
 func ControllerMetadata(r *handler.Request) *remoting.Command {
 	f, img := r.Node, r.Node.Image()
-	self, leader := f.ID(), f.Elections.QuorumLeader()
+	self := f.ID()
+	leader := f.Elections.QuorumLeader()
 	if leader == image.NoNode {
 		return r.Response(remoting.ServiceNotAvailable,
 			"the metadata quorum has no leader; duolog quorum status shows its voters")
@@ -181,8 +182,9 @@ func ElectMaster(ctx context.Context, r *handler.Request) *remoting.Command {
 		s = now
 	}
 	var group remoting.BrokerMemberGroup
-	group.Members.Name, group.Members.Cluster, group.Members.Addresses = s.Name, f.Options().ClusterName,
-		map[int64]string{}
+	group.Members.Name = s.Name
+	group.Members.Cluster = f.Options().ClusterName
+	group.Members.Addresses = map[int64]string{}
 	for _, id := range s.Nodes() {
 		group.Members.Addresses[int64(id)] = addressOf(r, img, id, s.ID)
 	}
@@ -194,9 +196,11 @@ func ElectMaster(ctx context.Context, r *handler.Request) *remoting.Command {
 // CleanReplicas serves CLEAN_BROKER_DATA: it removes replicas from a broker. The shard keeps its replication factor, so
 // other nodes replace them.
 func CleanReplicas(ctx context.Context, r *handler.Request) error {
-	f, img, fields := r.Node, r.Node.Image(), r.Reader()
-	ids, living := splitNames(fields.OptionalString("brokerControllerIdsToClean"), ";"),
-		fields.OptionalBool("isCleanLivingBroker", false)
+	f := r.Node
+	img := r.Node.Image()
+	fields := r.Reader()
+	ids := splitNames(fields.OptionalString("brokerControllerIdsToClean"), ";")
+	living := fields.OptionalBool("isCleanLivingBroker", false)
 	s, err := controlled(r, img)
 	if err = cmp.Or(fields.Err(), err); err != nil {
 		return err

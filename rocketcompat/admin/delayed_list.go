@@ -27,7 +27,9 @@ const maxDelayedPage = 256
 // is given, ordered by due time. The field after holds the previous page's Next.
 func ListDelayed(ctx context.Context, r *handler.Request) *remoting.Command {
 	h := r.Reader()
-	broker, topic, after := h.OptionalString("bname"), h.OptionalString("topic"), h.OptionalString("after")
+	broker := h.OptionalString("bname")
+	topic := h.OptionalString("topic")
+	after := h.OptionalString("after")
 	o := rocketcore.DelayedOptions{Limit: int(h.OptionalInt32("limit", 0))}
 	if o.Limit <= 0 || o.Limit > maxDelayedPage {
 		o.Limit = maxDelayedPage
@@ -133,7 +135,9 @@ func describeDelayed(
 		return out, false, err
 	}
 	m := message.FromRecord(records[0], nil)
-	out.UniqKey, out.Keys, out.Tag = m.UniqKey(), strings.Join(m.Keys(), " "), m.Tag()
+	out.UniqKey = m.UniqKey()
+	out.Keys = strings.Join(m.Keys(), " ")
+	out.Tag = m.Tag()
 	key := out.UniqKey
 	if key == "" || strings.Contains(key, " ") {
 		key = produce.PositionMark + d.Position.String()
@@ -146,8 +150,9 @@ func describeDelayed(
 // without a handle, all delayed messages of a topic.
 func DeliverDelayed(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	broker, topic, handle := fields.OptionalString("bname"), fields.OptionalString("topic"),
-		fields.OptionalString("handle")
+	broker := fields.OptionalString("bname")
+	topic := fields.OptionalString("topic")
+	handle := fields.OptionalString("handle")
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)
 	}

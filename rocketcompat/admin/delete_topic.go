@@ -91,7 +91,10 @@ func OfDeletion(r *handler.Request) (route.Endpoint, string) {
 // offset.
 func TrimQueue(ctx context.Context, r *handler.Request) *remoting.Command {
 	h := r.Reader()
-	broker, topic, queue, to := h.OptionalString("bname"), h.String("topic"), h.Int32("queueId"), h.Int64("offset")
+	broker := h.OptionalString("bname")
+	topic := h.String("topic")
+	queue := h.Int32("queueId")
+	to := h.Int64("offset")
 	at, err := r.Node.Find(r.Node.Image(), new(r.Ref(topic, broker, queue)))
 	if err := cmp.Or(h.Err(), err); err != nil {
 		return r.Fail(err)

@@ -21,7 +21,8 @@ import (
 // it is ahead of other groups.
 func CorrectionOffsets(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	topic, compare := fields.String("topic"), strings.TrimSpace(fields.OptionalString("compareGroup"))
+	topic := fields.String("topic")
+	compare := strings.TrimSpace(fields.OptionalString("compareGroup"))
 	except, f := splitNames(fields.OptionalString("filterGroups"), ","), r.Node
 	t, unknown := r.Topic(f.Image(), topic)
 	s, _, err := r.Led("")
@@ -73,7 +74,9 @@ func eachOffset(
 // or for all that the user may describe.
 func CloneOffsets(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	from, to, topic := fields.String("srcGroup"), fields.String("destGroup"), fields.OptionalString("topic")
+	from := fields.String("srcGroup")
+	to := fields.String("destGroup")
+	topic := fields.OptionalString("topic")
 	if err := cmp.Or(fields.Err(), route.CheckGroup(from), route.CheckGroup(to)); err != nil {
 		return r.Fail(err)
 	}

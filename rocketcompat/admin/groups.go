@@ -136,9 +136,16 @@ func showPolicy(p controller.Policy) remoting.GroupRetryPolicy {
 }
 
 func showGroup(img *image.Image, name, broker string) remoting.SubscriptionGroup {
-	s, g := route.GroupSettings(img, name, broker), remoting.NewSubscriptionGroup(name)
-	g.ConsumeEnable, g.BroadcastEnable, g.FromMinEnable, g.NotifyChange = s.Consume, s.Broadcast, s.FromMin, s.Notify
-	g.RetryMax, g.RetryQueues, g.RetryPolicy, g.Orderly = s.RetryMax, s.RetryQueues, showPolicy(s.Retry), s.Ordered
+	s := route.GroupSettings(img, name, broker)
+	g := remoting.NewSubscriptionGroup(name)
+	g.ConsumeEnable = s.Consume
+	g.BroadcastEnable = s.Broadcast
+	g.FromMinEnable = s.FromMin
+	g.NotifyChange = s.Notify
+	g.RetryMax = s.RetryMax
+	g.RetryQueues = s.RetryQueues
+	g.RetryPolicy = showPolicy(s.Retry)
+	g.Orderly = s.Ordered
 	return g
 }
 
@@ -238,8 +245,11 @@ func dataVersion(f *handler.Node, img *image.Image) remoting.DataVersion {
 // It deletes a group's settings on the target broker and, with cleanOffset, its offsets there. As in Apache RocketMQ,
 // the retry and dead-letter topics remain; tools delete them separately.
 func DeleteGroup(ctx context.Context, r *handler.Request) error {
-	f, endpoint, fields := r.Node, r.Caller.Endpoint, r.Reader()
-	name, clean := fields.String("groupName"), fields.OptionalBool("cleanOffset", false)
+	f := r.Node
+	endpoint := r.Caller.Endpoint
+	fields := r.Reader()
+	name := fields.String("groupName")
+	clean := fields.OptionalBool("cleanOffset", false)
 	if err := cmp.Or(fields.Err(), route.CheckGroup(name)); err != nil {
 		return err
 	}

@@ -12,7 +12,8 @@ import (
 // ListLeases serves DUOLOG_LIST_LENT: a broker's in-flight messages, for one group or for all.
 func ListLeases(r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	broker, group := fields.OptionalString("bname"), fields.OptionalString("group")
+	broker := fields.OptionalString("bname")
+	group := fields.OptionalString("group")
 	img := r.Node.Image()
 	_, store, err := r.Led(broker)
 	if err := cmp.Or(fields.Err(), err); err != nil {

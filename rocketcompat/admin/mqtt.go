@@ -11,7 +11,9 @@ import (
 // ListMQTTSessions serves DUOLOG_LIST_MQTT_SESSIONS.
 func ListMQTTSessions(ctx context.Context, r *handler.Request) *remoting.Command {
 	h := r.Reader()
-	prefix, after, limit := h.OptionalString("prefix"), h.OptionalString("after"), h.OptionalInt32("limit", 0)
+	prefix := h.OptionalString("prefix")
+	after := h.OptionalString("after")
+	limit := h.OptionalInt32("limit", 0)
 	return withJSON(r, h, func() (any, error) { return r.Node.MQTT.Sessions(ctx, prefix, after, int(limit)) })
 }
 
@@ -35,7 +37,8 @@ func DeleteMQTTSession(ctx context.Context, r *handler.Request) *remoting.Comman
 // DeleteMQTTSubscription serves DUOLOG_DELETE_MQTT_SUBSCRIPTION.
 func DeleteMQTTSubscription(ctx context.Context, r *handler.Request) *remoting.Command {
 	h := r.Reader()
-	client, filter := h.String("clientId"), h.String("filter")
+	client := h.String("clientId")
+	filter := h.String("filter")
 	if err := h.Err(); err != nil {
 		return r.Fail(err)
 	}
@@ -45,7 +48,9 @@ func DeleteMQTTSubscription(ctx context.Context, r *handler.Request) *remoting.C
 // ListMQTTRetained serves DUOLOG_LIST_MQTT_RETAINED.
 func ListMQTTRetained(ctx context.Context, r *handler.Request) *remoting.Command {
 	h := r.Reader()
-	filter, after, limit := h.String("filter"), h.OptionalString("after"), h.OptionalInt32("limit", 0)
+	filter := h.String("filter")
+	after := h.OptionalString("after")
+	limit := h.OptionalInt32("limit", 0)
 	return withJSON(r, h, func() (any, error) { return r.Node.MQTT.Retained(ctx, &r.Caller, filter, after, int(limit)) })
 }
 

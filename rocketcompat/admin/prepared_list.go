@@ -25,7 +25,9 @@ const maxPreparedPage = 256
 // for all. The field after holds the previous page's Next.
 func ListPrepared(ctx context.Context, r *handler.Request) *remoting.Command {
 	h := r.Reader()
-	broker, group, after := h.OptionalString("bname"), h.OptionalString("group"), h.OptionalString("after")
+	broker := h.OptionalString("bname")
+	group := h.OptionalString("group")
+	after := h.OptionalString("after")
 	page := int(h.OptionalInt32("limit", 0))
 	f, img := r.Node, r.Node.Image()
 	shard, store, err := r.Led(broker)

@@ -21,7 +21,9 @@ const maxQueueEntries = 1000
 func QueueEntries(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
 	q := r.Queue(fields)
-	from, count, group := fields.Int64("index"), fields.Int32("count"), fields.OptionalString("consumerGroup")
+	from := fields.Int64("index")
+	count := fields.Int32("count")
+	group := fields.OptionalString("consumerGroup")
 	out := remoting.QueueEntries{Entries: []remoting.QueueEntry{}}
 	at, err := r.Node.Find(r.Node.Image(), &q)
 	if err := cmp.Or(fields.Err(), err); err != nil {

@@ -32,7 +32,9 @@ func ResetOffset(ctx context.Context, r *handler.Request) *remoting.Command {
 	if err != nil {
 		return r.Fail(err)
 	}
-	table, queues, wrong := map[remoting.MessageQueue]int64{}, map[message.Queue]int64{}, error(nil)
+	table := map[remoting.MessageQueue]int64{}
+	queues := map[message.Queue]int64{}
+	wrong := error(nil)
 	queuesOn(t, s, reset.topic, func(name remoting.MessageQueue, q message.Queue) {
 		if reset.queueID >= 0 && name.QueueID != reset.queueID {
 			return

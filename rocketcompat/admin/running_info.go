@@ -27,8 +27,9 @@ type runningInfo struct {
 // describe all topics of the group's members.
 func RunningInfo(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	group, client, stacks := fields.String("consumerGroup"), fields.String("clientId"),
-		fields.OptionalBool("jstackEnable", false)
+	group := fields.String("consumerGroup")
+	client := fields.String("clientId")
+	stacks := fields.OptionalBool("jstackEnable", false)
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)
 	}

@@ -38,7 +38,8 @@ func RuntimeInfo(ctx context.Context, r *handler.Request) *remoting.Command {
 		return r.Fail(err)
 	}
 	last, _ := store.Applied()
-	written, disk := f.Traffic.Written(s.ID), f.Disk()
+	written := f.Traffic.Written(s.ID)
+	disk := f.Disk()
 	table := map[string]string{
 		"brokerName": s.Name, "brokerVersionDesc": brokerVersion, "brokerVersion": itoa(brokerVersionNumber),
 		"brokerActive": "true", "brokerRole": "ASYNC_MASTER",

@@ -67,7 +67,8 @@ func EarliestTime(ctx context.Context, r *handler.Request) *remoting.Command {
 func ConsumeStats(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
 	group := fields.String("consumerGroup")
-	topics, list := splitNames(fields.OptionalString("topic"), ";"), splitNames(fields.OptionalString("topicList"), ";")
+	topics := splitNames(fields.OptionalString("topic"), ";")
+	list := splitNames(fields.OptionalString("topicList"), ";")
 	if err := fields.Err(); err != nil {
 		return r.Fail(err)
 	}
@@ -80,7 +81,9 @@ func ConsumeStats(ctx context.Context, r *handler.Request) *remoting.Command {
 func consumeStats(
 	ctx context.Context, r *handler.Request, group string, names []string, all bool,
 ) (map[remoting.MessageQueue]remoting.ConsumeOffset, float64, error) {
-	f, img, view := r.Node, r.Node.Image(), r.View()
+	f := r.Node
+	img := r.Node.Image()
+	view := r.View()
 	s, _, err := r.Led("")
 	if err := cmp.Or(route.CheckGroup(group), err); err != nil {
 		return nil, 0, err
@@ -127,7 +130,9 @@ func consumeStats(
 func BrokerConsumeStats(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
 	ordered := fields.OptionalBool("isOrder", false)
-	f, img, endpoint := r.Node, r.Node.Image(), r.Caller.Endpoint
+	f := r.Node
+	img := r.Node.Image()
+	endpoint := r.Caller.Endpoint
 	out := remoting.BrokerConsumeStats{Groups: map[string][]remoting.ConsumeTable{}}
 	s, _, err := r.Led("")
 	if err := cmp.Or(fields.Err(), err); err != nil {
@@ -247,7 +252,9 @@ func topicsOfGroup(ctx context.Context, f *handler.Node, group string) ([]string
 // in time.
 func TimeSpans(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	f, topic, group := r.Node, fields.String("topic"), fields.String("group")
+	f := r.Node
+	topic := fields.String("topic")
+	group := fields.String("group")
 	t, unknown := r.Topic(f.Image(), topic)
 	s, _, err := r.Led("")
 	if err := cmp.Or(fields.Err(), unknown, route.CheckGroup(group), err); err != nil {

@@ -84,7 +84,8 @@ func systemTopicNames(f *handler.Node, withNames bool) []string {
 // ShowTopicConfig serves GET_TOPIC_CONFIG: a topic's configuration on the target broker.
 func ShowTopicConfig(r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	name, img := fields.String("topic"), r.Node.Image()
+	name := fields.String("topic")
+	img := r.Node.Image()
 	t, unknown := r.Topic(img, name)
 	s, err := r.Node.Shard(img, r.Caller.Endpoint, "")
 	if err := cmp.Or(fields.Err(), unknown, err); err != nil {

@@ -126,7 +126,9 @@ func (c *table) describe(cl *client, listed *group.Client, number int64, in func
 		}
 	}
 	remote := cl.sessionOf.Remote()
-	listed.ID, listed.Host, listed.Listener = cl.id, remote.Addr().String(), cl.sessionOf.ListenerName()
+	listed.ID = cl.id
+	listed.Host = remote.Addr().String()
+	listed.Listener = cl.sessionOf.ListenerName()
 	state := clientState{
 		Session: number, Remote: remote, Entrance: listed.Listener, Principal: cl.principal, Language: cl.language,
 		Version: cl.version, Beat: beat,

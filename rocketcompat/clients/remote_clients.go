@@ -275,7 +275,8 @@ func (cl *client) self() *client { return cl }
 // the same id on the same listener count as two clients. The result is sorted by id and address.
 func distinctMembers[M interface{ self() *client }](members map[Session]M) []M {
 	order := func(a, b M) int {
-		x, y := a.self(), b.self()
+		x := a.self()
+		y := b.self()
 		return cmp.Or(cmp.Compare(x.id, y.id), cmp.Compare(x.distance(), y.distance()),
 			cmp.Compare(x.key.Node, y.key.Node),
 			cmp.Compare(x.sessionOf.ListenerName(), y.sessionOf.ListenerName()), x.sessionOf.Remote().

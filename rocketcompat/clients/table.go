@@ -166,8 +166,11 @@ func (c *table) register(s Session, info Info) *client {
 	if cl.id != info.ID {
 		c.rename(cl, info.ID)
 	}
-	cl.id, cl.principal, cl.language, cl.version, cl.lastHeartbeat = info.ID, info.Principal, info.Language,
-		info.Version, c.now()
+	cl.id = info.ID
+	cl.principal = info.Principal
+	cl.language = info.Language
+	cl.version = info.Version
+	cl.lastHeartbeat = c.now()
 	return cl
 }
 
@@ -197,7 +200,9 @@ func (c *table) addConsumer(cl *client, data *remoting.ConsumerData, withoutSubs
 		members[cl.sessionOf] = m
 		cl.consumes[data.Group] = struct{}{}
 	}
-	m.kind, m.model, m.from = data.Type, data.Model, data.From
+	m.kind = data.Type
+	m.model = data.Model
+	m.from = data.From
 	topics := false
 	if !withoutSubscriptions {
 		var expressions bool

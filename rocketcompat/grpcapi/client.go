@@ -21,7 +21,8 @@ type client struct {
 
 // client authenticates the caller of a call.
 func (s *Server) client(ctx context.Context) (*client, error) {
-	conn, id := connectionOf(ctx), header(ctx, "x-mq-client-id")
+	conn := connectionOf(ctx)
+	id := header(ctx, "x-mq-client-id")
 	if id == "" || len(id) > clients.MaxClientID {
 		return nil, reject(v2.Code_CLIENT_ID_REQUIRED,
 			"the header x-mq-client-id is required and can have at most %d bytes", clients.MaxClientID)
@@ -58,7 +59,8 @@ func (c *client) key() sessionKey { return sessionKey{c.caller.ClientID, c.calle
 // waitContext returns the context of a long poll. It is done when the call or the session ends, or the node shuts down.
 func (c *client) waitContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	onEnd, onDrain := context.AfterFunc(c.session.ctx, cancel), context.AfterFunc(c.server.draining, cancel)
+	onEnd := context.AfterFunc(c.session.ctx, cancel)
+	onDrain := context.AfterFunc(c.server.draining, cancel)
 	return ctx, func() {
 		onEnd()
 		onDrain()

@@ -39,7 +39,8 @@ func messageOf(m *delivery.Message, host netip.AddrPort, topic *v2.Resource) *v2
 	}
 	out := &v2.Message{Topic: topic, SystemProperties: p, Body: m.Body, UserProperties: map[string]string{}}
 	for name, value := range rocketfmt.Properties(string(m.Table)) {
-		name, value = validText(name), validText(value)
+		name = validText(name)
+		value = validText(value)
 		if !reserved(name) {
 			out.UserProperties[name] = value
 		}

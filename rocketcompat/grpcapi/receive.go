@@ -125,7 +125,8 @@ func (c *client) track(r *v2.ReceiveMessageRequest, interrupt func()) *receipt {
 
 // acquire pops messages, and waits for some until ctx is done.
 func (c *client) acquire(ctx context.Context, r *v2.ReceiveMessageRequest) (*received, error) {
-	group, topic := nameOf(r.GetGroup()), nameOf(r.GetMessageQueue().GetTopic())
+	group := nameOf(r.GetGroup())
+	topic := nameOf(r.GetMessageQueue().GetTopic())
 	invisible := r.GetInvisibleDuration().AsDuration()
 	switch {
 	case r.GetAutoRenew():
@@ -137,7 +138,10 @@ func (c *client) acquire(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	p := &consume.Pop{Read: c.read(r.GetMessageQueue(), group, r.GetBatchSize(), r.GetFilterExpression())}
 	p.NoDelay = true // the call polls several brokers within one deadline
 	ordered := route.GroupSettings(c.server.service.Image(), group, "").Ordered
-	p.Invisible, p.FromEnd, p.Ordered, p.ByMessageGroup = invisible, true, ordered, ordered
+	p.Invisible = invisible
+	p.FromEnd = true
+	p.Ordered = ordered
+	p.ByMessageGroup = ordered
 	if !r.GetAutoRenew() { // the session handles a push consumer's repeated attempts
 		p.Attempt = r.GetAttemptId()
 	}
@@ -148,11 +152,18 @@ func (c *client) acquire(ctx context.Context, r *v2.ReceiveMessageRequest) (*rec
 	if err != nil {
 		return nil, err
 	}
-	got, host, h := &received{}, c.host(p.Broker), popped.Handle
-	h.InvisibleMillis, h.Retry, h.Broker = invisible.Milliseconds(), rocketfmt.PopNormal, p.Broker
+	got := &received{}
+	host := c.host(p.Broker)
+	h := popped.Handle
+	h.InvisibleMillis = invisible.Milliseconds()
+	h.Retry = rocketfmt.PopNormal
+	h.Broker = p.Broker
 	for i := range popped.Copies {
 		m := &popped.Copies[i]
-		h.StartOffset, h.QueueID, h.Offset, h.Position = int64(m.Offset), m.QueueID, int64(m.Offset), int64(m.Position)
+		h.StartOffset = int64(m.Offset)
+		h.QueueID = m.QueueID
+		h.Offset = int64(m.Offset)
+		h.Position = int64(m.Position)
 		out := messageOf(m, host, r.GetMessageQueue().GetTopic())
 		handle := cmp.Or(out.SystemProperties.GetReceiptHandle(), h.String()) // a retry topic message carries its own
 		out.SystemProperties.ReceiptHandle, out.SystemProperties.InvisibleDuration = &handle, durationpb.New(invisible)

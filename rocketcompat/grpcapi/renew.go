@@ -121,7 +121,8 @@ func (r *renewals) renew(l *renewal, f func() error) {
 	if !current {
 		return
 	}
-	now, err := time.Now(), f()
+	now := time.Now()
+	err := f()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {
@@ -176,7 +177,10 @@ func (s *Server) release(leases []held, undelivered bool) {
 	each(leases, func(h held) {
 		c, l := s.onBehalf(&h)
 		if a, err := c.ackOf(l); err == nil {
-			a.Extend, a.Invisible, a.Abandoned, a.Undelivered = true, returnAfter, true, undelivered
+			a.Extend = true
+			a.Invisible = returnAfter
+			a.Abandoned = true
+			a.Undelivered = undelivered
 			// on failure, the message is redelivered when the lease expires
 			_, _ = onLeader(ctx, s, s.service.Acknowledge.Do, a)
 		}

@@ -93,7 +93,8 @@ func (c *client) checkMessages(messages []*v2.Message) error {
 		if isLite(m.GetSystemProperties()) {
 			return errLiteTopics
 		}
-		topic, limit := c.ref(nameOf(m.GetTopic()), "", 0).Topic, svc.Options().Topics.MaxMessageBytes
+		topic := c.ref(nameOf(m.GetTopic()), "", 0).Topic
+		limit := svc.Options().Topics.MaxMessageBytes
 		if topic.Topic != nil {
 			limit = svc.SettingsOf(topic.Topic).MaxMessageBytes
 		}

@@ -73,7 +73,9 @@ func (l *Lanes) Enqueue(
 	r *Request, handle func(*Request) remoting.Result, relay *route.Relay, ref *route.QueueRef,
 ) remoting.Result {
 	command := *r.Command // may outlive the request's frame
-	command.Fields, command.Body, command.Memory = slices.Clone(r.Fields), bytes.Clone(r.Body), nil
+	command.Fields = slices.Clone(r.Fields)
+	command.Body = bytes.Clone(r.Body)
+	command.Memory = nil
 	request := &laneRequest{command: &command, handle: handle, arrived: time.Now(), done: make(chan struct{})}
 	key := laneKey{r.Node.Clients.Session(r.Conn), ref.Caller, ref.Topic.Topic.ID, ref.QueueID}
 

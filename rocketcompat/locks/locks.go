@@ -367,7 +367,9 @@ func (l *Manager) callCoordinator(
 ) ([]group.QueueLock, error) {
 	s.mu.Lock()
 	s.sequence++
-	r.Shard, r.Term, r.Number = int32(s.id), s.leadership, s.sequence
+	r.Shard = int32(s.id)
+	r.Term = s.leadership
+	r.Number = s.sequence
 	s.mu.Unlock()
 	return l.host.RequestLocks(ctx, name, r)
 }

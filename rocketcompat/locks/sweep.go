@@ -34,7 +34,9 @@ func (l *Manager) sweep(ctx context.Context) {
 // groupsToSweep returns the groups whose locks in a shard differ from the coordinator's, have expired, or have not been
 // loaded. This node's replicas may be slightly stale, which causes extra work but no harm.
 func (l *Manager) groupsToSweep(s *shardLocks) map[string]bool {
-	names, kept, here := map[string]bool{}, map[string]bool{}, map[image.ShardID]bool{}
+	names := map[string]bool{}
+	kept := map[string]bool{}
+	here := map[image.ShardID]bool{}
 	for shard, replica := range l.host.replicas {
 		here[shard] = true
 		prefix := group.LocksPrefix(int32(s.id))
@@ -48,7 +50,8 @@ func (l *Manager) groupsToSweep(s *shardLocks) map[string]bool {
 		names[strings.TrimPrefix(key, legacyLockRecords)] = true
 		return nil
 	})
-	now, old := l.now(), l.host.oldNodes()
+	now := l.now()
+	old := l.host.oldNodes()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, g := range s.groups {

@@ -230,7 +230,9 @@ func (c *consumerGroup) assign(s *subscriptions) {
 			mem.target, mem.dirty = target, true
 		}
 	}
-	c.assigned, c.assignedAt, c.dirty = c.epoch, c.g.m.now, true
+	c.assigned = c.epoch
+	c.assignedAt = c.g.m.now
+	c.dirty = true
 	c.g.m.out.Assignments++
 }
 

@@ -232,7 +232,10 @@ func (c *consumerGroup) replace(mem *consumerMember, id string) {
 	c.byID[id] = mem
 	c.g.grow(len(id) - len(mem.id))
 	mem.id, mem.revoking = id, nil
-	mem.epoch, mem.previous, mem.phase, mem.dirty = 0, 0, reconciled, true
+	mem.epoch = 0
+	mem.previous = 0
+	mem.phase = reconciled
+	mem.dirty = true
 }
 
 // size returns the size that a new member would have.

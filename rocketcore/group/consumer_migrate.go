@@ -55,7 +55,11 @@ func (g *group) upgrade(h *ConsumerHeartbeat) error {
 		g.remove(mem)
 	}
 	g.leftover = nil
-	g.initial, g.protocolType, g.protocol, g.leader, g.consumer = false, c.protocolType(), "", "", c
+	g.initial = false
+	g.protocolType = c.protocolType()
+	g.protocol = ""
+	g.leader = ""
+	g.consumer = c
 	for _, mem := range c.members {
 		c.enlist(mem)
 		c.renew(mem, 0)
@@ -162,7 +166,9 @@ func (c *consumerGroup) close() {
 		c.gone = append(c.gone, mem.id)
 	}
 	g.leftover = c.gone
-	g.generation, g.consumer, g.topics = c.epoch, nil, subscription{known: true}
+	g.generation = c.epoch
+	g.consumer = nil
+	g.topics = subscription{known: true}
 	g.enter(Empty)
 }
 

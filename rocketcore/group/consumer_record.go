@@ -129,9 +129,13 @@ func (c *consumerGroup) protocolType() string {
 
 func (c *consumerGroup) decode(record []byte) error {
 	r := fields.Reader{Rest: record}
-	c.share, c.g.state = r.U8() == shareVersion, State(r.U8())
-	c.epoch, c.g.since, c.assigned, c.digest, c.assignor = int32(r.U32()), int64(r.U64()), int32(r.U32()), r.U64(),
-		r.Text()
+	c.share = r.U8() == shareVersion
+	c.g.state = State(r.U8())
+	c.epoch = int32(r.U32())
+	c.g.since = int64(r.U64())
+	c.assigned = int32(r.U32())
+	c.digest = r.U64()
+	c.assignor = r.Text()
 	c.g.protocolType = c.protocolType()
 	if !r.Done() || c.g.state != Empty && c.g.state != Stable {
 		return ErrMalformed

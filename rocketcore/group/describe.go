@@ -41,7 +41,10 @@ func (m *Machine) List(states []State) []Listed {
 func (g *group) listed() Listed {
 	l := Listed{Group: g.name, ProtocolType: g.protocolType, State: g.state, Members: len(g.members)}
 	if c := g.consumer; c != nil {
-		l.Consumer, l.Share, l.State, l.Members = !c.share, c.share, c.state(), len(c.members)
+		l.Consumer = !c.share
+		l.Share = c.share
+		l.State = c.state()
+		l.Members = len(c.members)
 	}
 	return l
 }

@@ -126,7 +126,9 @@ func newGroup(m *Machine, name string) *group {
 
 // enter changes the state.
 func (g *group) enter(s State) {
-	g.previous, g.state, g.since = g.state, s, g.m.now.UnixMilli()
+	g.previous = g.state
+	g.state = s
+	g.since = g.m.now.UnixMilli()
 }
 
 func (g *group) note(text string) { g.m.out.Notes = append(g.m.out.Notes, Note{g.name, clip(text)}) }

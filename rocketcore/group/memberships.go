@@ -92,7 +92,9 @@ func (mem *consumerMember) membership(g *group) (Membership, bool) {
 func (c *consumerGroup) setAddress(mem *consumerMember, id, host string) {
 	if mem.address() != (clientAddress{id, host}) {
 		c.g.m.byClient.remove(mem)
-		mem.clientID, mem.clientHost, mem.dirty = id, host, true
+		mem.clientID = id
+		mem.clientHost = host
+		mem.dirty = true
 		c.g.m.byClient.add(mem, c.g)
 	}
 }

@@ -29,7 +29,8 @@ func call[T any](h *Host, failed func(error) T, decide func(m *Machine, c Call) 
 
 // Join adds a member; see Machine.Join. It fills in NewID.
 func (h *Host) Join(j *Join) Future[Joined] {
-	j.NewID, j.Metadata = newID(), h.topics()
+	j.NewID = newID()
+	j.Metadata = h.topics()
 	return call(h, func(err error) Joined { return Joined{Err: err, Member: j.Member} },
 		func(m *Machine, c Call) Effects {
 			if err := h.leading.checkClaims(h.cfg.Now(), j.Group, false, j.subscribes); err != nil {

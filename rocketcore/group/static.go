@@ -35,7 +35,11 @@ func (g *group) replace(mem *member, id string, j *Join) *member {
 	g.replySync(mem, Synced{Err: ErrFencedInstance})
 	led := g.leader == mem.id
 	delete(g.byID, mem.id)
-	g.change(mem, func() { mem.id, mem.clientID, mem.clientHost = id, j.ClientID, j.ClientHost })
+	g.change(mem, func() {
+		mem.id = id
+		mem.clientID = j.ClientID
+		mem.clientHost = j.ClientHost
+	})
 	g.byID[id] = mem
 	if led {
 		g.leader = id

@@ -90,7 +90,9 @@ func (r *rawRecord) lastKeys() (keys []byte) {
 func (b Batch) Keep(l Limits, attributes []Attributes, pick func(i int) bool, keep func(Keyed) bool) (Batch, error) {
 	buf := takeBuffer()
 	defer giveBuffer(buf)
-	kept, count, latest := (*buf)[:0], 0, int64(-1)
+	kept := (*buf)[:0]
+	count := 0
+	latest := int64(-1)
 	err := b.withWalk(l, func(w *walk) error {
 		var raw rawRecord
 		for i := 0; ; i++ {

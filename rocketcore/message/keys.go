@@ -22,7 +22,8 @@ func (b Batch) EachKey(l Limits, do func(key []byte, nth int)) error {
 	l = l.orDefaults()
 	body := []byte(b[BatchHeaderBytes:])
 	if b.Codec() != CodecNone { // without expandingMuch, because a shard's log must not wait for readers
-		buf, leave := takeBuffer(), b.admit()
+		buf := takeBuffer()
+		leave := b.admit()
 		defer giveBuffer(buf)
 		plain, err := expand(*buf, body, b.Codec(), l.MaxExpandedBytes)
 		leave()

@@ -37,7 +37,11 @@ func (w *OldWriter) Begin(b Batch, base Offset) error {
 	if b.Codec() > CodecLZ4 {
 		return fmt.Errorf("%w: %v is not supported in message sets of format %d", ErrCodec, b.Codec(), w.magic)
 	}
-	w.codec, w.logTime, w.base, w.added, w.latest = b.Codec(), b.IsLogAppendTime(), base, 0, noTimestamp
+	w.codec = b.Codec()
+	w.logTime = b.IsLogAppendTime()
+	w.base = base
+	w.added = 0
+	w.latest = noTimestamp
 	w.start = w.out.Len()
 	if w.codec != CodecNone {
 		var header [oldHeaderBytesV1 + 8]byte
@@ -120,7 +124,8 @@ func (w *OldWriter) header(value, key int, offset Offset, timestamp int64, codec
 // message writes one message, in pieces. Writing to memory cannot fail.
 func (w *OldWriter) message(to io.Writer, offset Offset, r *Record) {
 	h := w.header(len(r.Value), len(r.Key), offset, r.Timestamp, CodecNone)
-	keySize, valueSize := oldLength(r.Key), oldLength(r.Value)
+	keySize := oldLength(r.Key)
+	valueSize := oldLength(r.Value)
 	crc := crc32.ChecksumIEEE(h[oldAtMagic:])
 	for _, piece := range [][]byte{keySize[:], r.Key, valueSize[:], r.Value} {
 		crc = crc32.Update(crc, crc32.IEEETable, piece)

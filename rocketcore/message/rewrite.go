@@ -17,7 +17,9 @@ func (b Batch) MapHeaders(l Limits, replace func(*Record) []Header) (Batch, erro
 	defer it.Close()
 	buf := takeBuffer()
 	defer giveBuffer(buf)
-	all, records, copied := it.walk.rest, (*buf)[:0], 0 // all[:copied] is already in records
+	all := it.walk.rest
+	records := (*buf)[:0]
+	copied := 0 // all[:copied] is already in records
 	for begin := 0; it.Next(); begin = len(all) - len(it.walk.rest) {
 		r := *it.Record()
 		r.Headers = replace(it.Record())

@@ -110,7 +110,9 @@ func (m *Machine) endOld(now time.Time, r *EndRequest) (Effects, error) {
 
 // decide records the final outcome of a transaction. A transaction without members completes immediately.
 func (t *transaction) decide(m *Machine, now time.Time, s State, bumped bool) {
-	t.state, t.bumped, t.updated = s, bumped, now.UnixMilli()
+	t.state = s
+	t.bumped = bumped
+	t.updated = now.UnixMilli()
 	if len(t.members) == 0 {
 		t.complete()
 		m.store(t)

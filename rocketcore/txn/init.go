@@ -43,7 +43,11 @@ func (m *Machine) Init(now time.Time, r *Init) (Producer, Effects, error) {
 		return NoProducer, m.take(t), err
 	}
 	m.insert(t)
-	t.state, t.timeout, t.members, t.started, t.updated = Empty, r.Timeout, nil, -1, now.UnixMilli()
+	t.state = Empty
+	t.timeout = r.Timeout
+	t.members = nil
+	t.started = -1
+	t.updated = now.UnixMilli()
 	m.store(t)
 	return t.producer, m.take(t), nil
 }

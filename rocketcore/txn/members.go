@@ -26,7 +26,9 @@ func (m *Machine) Add(now time.Time, id string, p Producer, members []Member) (E
 		return m.take(t), ErrTooLarge
 	}
 	if t.state != Ongoing {
-		t.state, t.started, t.members = Ongoing, now.UnixMilli(), map[Member]struct{}{}
+		t.state = Ongoing
+		t.started = now.UnixMilli()
+		t.members = map[Member]struct{}{}
 	}
 	for _, member := range members {
 		t.members[member] = struct{}{}

@@ -52,12 +52,16 @@ func (t *transaction) encode() []byte {
 
 func (t *transaction) decode(record []byte) error {
 	r := fields.Reader{Rest: record}
-	version, state := r.U8(), State(r.U8())
+	version := r.U8()
+	state := State(r.U8())
 	t.state, t.bumped = state, r.U8() != 0
 	t.producer = Producer{r.I64(), int16(r.U16())}
-	t.last, t.previous, t.next = int16(r.U16()), r.I64(), r.I64()
+	t.last = int16(r.U16())
+	t.previous = r.I64()
+	t.next = r.I64()
 	t.timeout = time.Duration(r.U32()) * time.Millisecond
-	t.started, t.updated = r.I64(), r.I64()
+	t.started = r.I64()
+	t.updated = r.I64()
 	t.members = map[Member]struct{}{}
 	n := r.Count(queueBytes)
 	for range n {

@@ -61,7 +61,8 @@ func (g *Guard) toSetAlias(
 	if after.Alias == before.Alias {
 		return nil
 	}
-	settings, client := g.Authorizer.Settings(), c.AuthClient()
+	settings := g.Authorizer.Settings()
+	client := c.AuthClient()
 	for _, o := range authorizer.OperationsOf(image.TopicResource) {
 		if settings.DecideTopic(img, client, o, after).Allowed && !settings.DecideTopic(img, client, o, before).Allowed {
 			needed = append(needed, Requirement{o, image.TopicResource, before.Name})

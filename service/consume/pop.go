@@ -155,7 +155,9 @@ func (s *Service) popper(ctx context.Context, r *Pop) (*popper, error) {
 
 // addQueues adds the requested queues that this node leads. A route.Relay takes the pop to the leaders of the others.
 func (p *popper) addQueues(img *image.Image, first *reader) error {
-	s, t, home := p.service, first.at.Topic, first.at.Home()
+	s := p.service
+	t := first.at.Topic
+	home := first.at.Home()
 	var elsewhere error
 	add := func(t *image.Topic, id int32, retry route.PopRetry) {
 		at, err := s.QueueOn(img, t, home, id)
@@ -164,7 +166,9 @@ func (p *popper) addQueues(img *image.Image, first *reader) error {
 			return
 		}
 		q := &popQueue{reader: *first, rank: len(p.queues), retry: retry}
-		q.at, q.queueID, q.access = at, id, s.guard.Copies(&p.Caller, t)
+		q.at = at
+		q.queueID = id
+		q.access = s.guard.Copies(&p.Caller, t)
 		q.host = s.HolderHost(img, p.Caller.Endpoint, &at)
 		q.source.Source = deadletter.Source{Queue: at, Group: p.Group, Called: p.Topic, Endpoint: p.Caller.Endpoint}
 		p.queues = append(p.queues, q)
@@ -214,11 +218,16 @@ func (p *popper) Sources(ctx context.Context) ([]*lease.Source, error) {
 	}
 	sources := make([]*lease.Source, len(p.queues))
 	for i, q := range p.queues {
-		sources[i], q.first, q.end, q.compared = &q.source, 0, 0, 0
+		sources[i] = &q.source
+		q.first = 0
+		q.end = 0
+		q.compared = 0
 	}
 	err := p.service.leases.SetStartOffsets(ctx, sources, p.startOffset)
 	p.Handle = p.service.pops.handle(p.service.Now().UnixMilli(), p.Ordered)
-	p.tried, p.bytes, p.Left = len(p.Candidates), 0, 0
+	p.tried = len(p.Candidates)
+	p.bytes = 0
+	p.Left = 0
 	return sources, err
 }
 
@@ -273,8 +282,12 @@ func (p *popper) Acquisition(i int) (rocketcore.Acquisition, bool) {
 // markRetry adds the handle to a retry topic message, because clients cannot build it themselves.
 func (p *popper) markRetry(q *popQueue, d *delivery.Message) {
 	h := p.Handle
-	h.StartOffset, h.Offset, h.Position = int64(d.Offset), int64(d.Offset), int64(d.Position)
-	h.InvisibleMillis, h.Retry, h.Broker = p.Invisible.Milliseconds(), q.retry.Format, q.at.Home().Name
+	h.StartOffset = int64(d.Offset)
+	h.Offset = int64(d.Offset)
+	h.Position = int64(d.Position)
+	h.InvisibleMillis = p.Invisible.Milliseconds()
+	h.Retry = q.retry.Format
+	h.Broker = q.at.Home().Name
 	h.QueueID = q.queueID
 	table := d.Table
 	if len(d.Properties) > 0 {
@@ -299,7 +312,9 @@ func (p *popper) Finish() bool {
 		if len(got) > 0 {
 			p.service.meter.CountDelivered(&q.at, p.Group, len(got), bytes)
 		}
-		p.Found, p.Left, p.err = p.Found+len(got), p.Left+q.source.Acquired.Left, cmp.Or(p.err, q.source.Err)
+		p.Found = p.Found + len(got)
+		p.Left = p.Left + q.source.Acquired.Left
+		p.err = cmp.Or(p.err, q.source.Err)
 	}
 	return p.Found > 0 || p.err != nil
 }

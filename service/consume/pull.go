@@ -270,7 +270,8 @@ func (s *Service) open(ctx context.Context, r *Read, queueID int32, locate locat
 	}
 	if err == nil {
 		out.host = s.HolderHost(img, r.Caller.Endpoint, &out.at)
-		out.access, err = s.guard.Copies(&r.Caller, t), checkReadable(t, shard, queueID)
+		out.access = s.guard.Copies(&r.Caller, t)
+		err = checkReadable(t, shard, queueID)
 	}
 	switch {
 	case err != nil:
@@ -282,7 +283,10 @@ func (s *Service) open(ctx context.Context, r *Read, queueID int32, locate locat
 	if err == nil && configs != nil {
 		err = checkGroupSettings(r, controller.SettingsOfGroup(configs, shard.Name))
 	}
-	out.Service, out.request, out.queueID, out.bytes = s, r, queueID, s.Options().PullBytes
+	out.Service = s
+	out.request = r
+	out.queueID = queueID
+	out.bytes = s.Options().PullBytes
 	out.limit = min(cmp.Or(max(r.MaxMessages, 0), env.DefaultPullMessages), s.Options().PullMessages)
 	if r.Bulk {
 		out.limit = max(out.limit, min(r.MaxMessages, bulkMessages))

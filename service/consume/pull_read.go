@@ -175,7 +175,9 @@ func (p *puller) wait(ctx context.Context, empty Pulled, deadline time.Time) (Pu
 			return p.moved(target)
 		}
 		ready, cancel := p.at.Store.Arrivals(p.at.Queue, message.Offset(at), rocketcore.ReadMessages)
-		again, over, idle := false, false, worktime.Pause(ctx)
+		again := false
+		over := false
+		idle := worktime.Pause(ctx)
 		select {
 		case <-ready:
 		case <-reset:

@@ -213,7 +213,9 @@ type View struct {
 // View returns the message at a position, as encoded in its offset message id. A delayed or transactional
 // message has the offset at which it was delivered, or -1 before delivery.
 func (s *Service) View(ctx context.Context, v *View) (delivery.Message, error) {
-	img, topic, at := s.Image(), v.Topic.Name, v.Position
+	img := s.Image()
+	topic := v.Topic.Name
+	at := v.Position
 	on, store, err := s.Led(img, v.Caller.Endpoint, v.Broker)
 	if err != nil {
 		return delivery.Message{}, err
@@ -263,8 +265,9 @@ func (s *Service) viewed(
 			own = r.Clone()
 		}
 		if int(r.OffsetDelta) == ordinal {
-			out, err = delivery.Convert(s.Env, name, route.LocalID(t, found.Queue), found, &own,
-				r.Attributes(attributes)), copies.AuthorizeRead(found, r)
+			out = delivery.Convert(s.Env, name, route.LocalID(t, found.Queue), found, &own,
+				r.Attributes(attributes))
+			err = copies.AuthorizeRead(found, r)
 			out.Record = delivery.View(s.Env, found, r, r.Attributes(attributes))
 			if found.BaseOffset < 0 {
 				out.Offset = -1

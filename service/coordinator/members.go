@@ -43,7 +43,9 @@ type claimResponse struct {
 // Claim returns an error if members of another kind consume the topic; see group.Claim. It allows the read if the
 // coordinator is unavailable.
 func (c *Service) Claim(ctx context.Context, claim group.Claim) error {
-	img, now, m := c.Image(), c.Now(), &c.members
+	img := c.Image()
+	now := c.Now()
+	m := &c.members
 	if !controller.MemberLookups(img) {
 		return nil
 	}

@@ -79,7 +79,8 @@ func (c *Service) endLocally(
 	err = errors.Join(err, unknown)
 	fail := func(from, to int, err error) {
 		for i := from; i < to; i++ {
-			resp.Codes[i], resp.Text = codeOf(err), err.Error()
+			resp.Codes[i] = codeOf(err)
+			resp.Text = err.Error()
 		}
 	}
 	if err != nil {

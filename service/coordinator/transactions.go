@@ -93,7 +93,8 @@ func (c *Service) verifyLocally(ctx context.Context, m *transactionRequest) (res
 		has, resp.Epoch, err = host.Verify(ctx, m.ID, m.Producer, requested)
 		for i := range has {
 			if !has[i] {
-				resp.Codes[i], resp.Text = codeOf(txn.ErrNotInTransaction), txn.ErrNotInTransaction.Error()
+				resp.Codes[i] = codeOf(txn.ErrNotInTransaction)
+				resp.Text = txn.ErrNotInTransaction.Error()
 			}
 		}
 	}

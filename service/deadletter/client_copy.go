@@ -77,7 +77,9 @@ func (d *Service) redirectResent(ctx context.Context, img *image.Image, c *failu
 	if err != nil {
 		return err
 	}
-	leased, shared, popped := false, false, false
+	leased := false
+	shared := false
+	popped := false
 	for _, number := range t.OnBroker(c.shard.ID) {
 		q := message.Queue{Topic: message.TopicID(t.ID), Number: number}
 		if offset := committed[q]; offset == nil || !offset.Leased {

@@ -51,7 +51,9 @@ func (d *Service) moveToNamed(
 		if err != nil {
 			return err
 		}
-		record.Key, record.Value, source = original.Key, original.Value, cmp.Or(from, source)
+		record.Key = original.Key
+		record.Value = original.Value
+		source = cmp.Or(from, source)
 	}
 	kafkaName, _ := q.Topic.KafkaName()
 	reason := "Offset delivery count exceeded the threshold." // both texts are Apache Kafka's
@@ -109,7 +111,9 @@ func recordAt(
 		found := &got.Batches[i]
 		failed := q.Store.EachRecord(ctx, found, at, func(r *message.Record, _ bool) bool {
 			if found.BaseOffset+message.Offset(r.OffsetDelta) == at {
-				record, source, err = r.Clone(), delivery.SourceOf(img, q.Topic, found, r), nil
+				record = r.Clone()
+				source = delivery.SourceOf(img, q.Topic, found, r)
+				err = nil
 			}
 			return false
 		})

@@ -218,7 +218,8 @@ func (c *failure) isData(name string) bool {
 	named := func(name string) int {
 		return slices.IndexFunc(c.message.Properties, func(p message.Property) bool { return p.Name == name })
 	}
-	at, noted := named(name), named(delivery.OriginMessageID)
+	at := named(name)
+	noted := named(delivery.OriginMessageID)
 	return c.fromKafka && at >= 0 && (noted < 0 || at < noted)
 }
 

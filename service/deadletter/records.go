@@ -115,7 +115,9 @@ func (d *Service) forgetFailures(ctx context.Context) {
 }
 
 func (d *Service) forgetFailuresOf(ctx context.Context, store *rocketcore.Store) error {
-	now, change, n := store.Now(), rocketcore.NewChange(0), 0
+	now := store.Now()
+	change := rocketcore.NewChange(0)
+	n := 0
 	flush := func() error {
 		if n == 0 {
 			return nil

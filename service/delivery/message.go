@@ -63,9 +63,13 @@ func (d *Message) Set(
 }
 
 func (d *Message) setLocation(topic string, queueID int32, found *rocketcore.Found, r *message.Record) {
-	d.Topic, d.QueueID, d.Partition = topic, queueID, found.Queue.Number
+	d.Topic = topic
+	d.QueueID = queueID
+	d.Partition = found.Queue.Number
 	d.Offset = found.BaseOffset + message.Offset(r.OffsetDelta)
-	d.Position, d.StoreTime, d.Batched = found.Position+message.Position(r.OffsetDelta), found.Time, found.Count > 1
+	d.Position = found.Position + message.Position(r.OffsetDelta)
+	d.StoreTime = found.Time
+	d.Batched = found.Count > 1
 }
 
 // AppendTable appends the message's encoded properties.
@@ -79,7 +83,9 @@ func (d *Message) AppendTable(table []byte) []byte {
 // Clone returns a copy that owns its memory, with all properties in Table.
 func (d *Message) Clone() Message {
 	own := *d
-	own.Body, own.Table, own.Properties = bytes.Clone(d.Body), d.AppendTable(nil), nil
+	own.Body = bytes.Clone(d.Body)
+	own.Table = d.AppendTable(nil)
+	own.Properties = nil
 	return own
 }
 

@@ -84,7 +84,9 @@ func (f *Fetch) Loading() bool {
 func (f *Fetch) acquisition(i int) (rocketcore.Acquisition, bool) {
 	a, more := f.Consumer.Acquisition(i)
 	s := f.sources[i]
-	a.Group, a.Queue, a.Begin = s.Group, s.Queue.Queue, s.begin
+	a.Group = s.Group
+	a.Queue = s.Queue.Queue
+	a.Begin = s.begin
 	if f.loaded == nil {
 		f.loaded = notify.NewSignal()
 	}
@@ -100,7 +102,9 @@ func (m *Manager) Try(ctx context.Context, f *Fetch) (done bool, err error) {
 	}
 	holding := false
 	for i, s := range f.sources {
-		s.pending, s.Acquired, s.Err = nil, rocketcore.Acquired{}, nil
+		s.pending = nil
+		s.Acquired = rocketcore.Acquired{}
+		s.Err = nil
 		a, more := f.acquisition(i)
 		if !more {
 			continue
@@ -139,7 +143,8 @@ func (m *Manager) Wait(ctx context.Context, f *Fetch, poll route.Poll) (err erro
 	deadline, end := time.Now().Add(poll.Suspend), time.NewTimer(poll.Suspend)
 	defer end.Stop()
 	for over, done := poll.Suspend <= 0, false; !over && !done && err == nil; {
-		changed, waiter := f.Consumer.Changed(), rocketcore.NewLeaseWaiter()
+		changed := f.Consumer.Changed()
+		waiter := rocketcore.NewLeaseWaiter()
 		var recheck <-chan time.Time
 		for i, s := range f.sources {
 			if s.Acquired.Withheld || s.Acquired.Loading || errors.Is(s.Err, rocketcore.ErrRemote) {

@@ -59,7 +59,8 @@ func (s *Service) Lead(ctx context.Context, shard image.ShardID, store *rocketco
 		}
 	}()
 	for ctx.Err() == nil {
-		moved, img := store.MovesChanged(), s.Image()
+		moved := store.MovesChanged()
+		img := s.Image()
 		changed := s.Changed(img.Version())
 		again, err := l.reconcile(ctx, img)
 		if err != nil && ctx.Err() == nil {
@@ -190,7 +191,9 @@ func (l *leader) startCopiers(ctx context.Context, img *image.Image) {
 			}
 			c := newCopier(l, img, t, &m)
 			running, stop := context.WithCancel(ctx)
-			l.copiers[q], c.stop, busy = c, stop, busy+1
+			l.copiers[q] = c
+			c.stop = stop
+			busy = busy + 1
 			l.copying.Go(func() {
 				defer l.wake.Notify()
 				defer stop()

@@ -75,7 +75,10 @@ func (p *hiddenPage) bytes() int { return p.Bytes }
 // add completes a copy with its batch, unless a repair has removed that.
 func (p *hiddenPage) add(f *rocketcore.Found, h rocketcore.HiddenCopy) {
 	if f.Batch.Count() > 0 {
-		h.Batch, h.Attributes, h.TagHash, h.HasTagHash = f.Batch, f.Attributes, f.TagHash, f.HasTagHash
+		h.Batch = f.Batch
+		h.Attributes = f.Attributes
+		h.TagHash = f.TagHash
+		h.HasTagHash = f.HasTagHash
 		p.batches, p.Bytes = append(p.batches, h), p.Bytes+len(f.Batch)+len(f.Attributes)
 	}
 }

@@ -39,7 +39,9 @@ func (l *leader) sealOf(q message.Queue, attempt uint64) *seal {
 		l.seals[q] = s
 	}
 	if s.attempt < attempt {
-		s.attempt, s.lastCall, s.state = attempt, time.Now(), nil
+		s.attempt = attempt
+		s.lastCall = time.Now()
+		s.state = nil
 	}
 	return s
 }
@@ -124,7 +126,9 @@ func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, r *recordsR
 		return out, err
 	}
 	_, term := src.store.Log().Leader()
-	out.Node, out.Term, out.Now = s.ID(), int64(term), src.store.Now()
+	out.Node = s.ID()
+	out.Term = int64(term)
+	out.Now = src.store.Now()
 	if r.Recalls != 0 {
 		out.Recalled, out.RecallsKnown = src.store.RecalledSince(r.Queue, r.Recalls)
 	}

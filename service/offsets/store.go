@@ -114,7 +114,10 @@ func (o Store) List(ctx context.Context, group string) ([]Offset, error) {
 			committed, baselines, err = o.listRemote(ctx)
 			return err
 		}
-		return o.read(ctx, func() { committed, baselines = o.local.GroupOffsets(group), o.local.Baselines(group) })
+		return o.read(ctx, func() {
+			committed = o.local.GroupOffsets(group)
+			baselines = o.local.Baselines(group)
+		})
 	})
 	if err != nil {
 		return nil, err

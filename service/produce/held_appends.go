@@ -57,7 +57,9 @@ func (p *Service) AppendHeld(ctx context.Context, id string, add bool, appends [
 	if len(toVerify) > 0 {
 		term, errs := p.Verifier.VerifyQueues(ctx, id, producer, queues, add, store)
 		for i, a := range toVerify {
-			a.held.Verified.Term, a.Err, a.Unverified = term, errs[i], errs[i] != nil
+			a.held.Verified.Term = term
+			a.Err = errs[i]
+			a.Unverified = errs[i] != nil
 		}
 	}
 	for _, a := range appends {

@@ -54,7 +54,9 @@ func (p *Service) takePrepared(s *Send) error {
 // readPreparation reads the properties of one message and returns those that are to be stored. The preparation is nil
 // if the message is not transactional.
 func (p *Service) readPreparation(s *Send, encoded string) (*preparation, string, error) {
-	prepared, committed, delayed := false, false, ""
+	prepared := false
+	committed := false
+	delayed := ""
 	half := &preparation{group: s.ProducerGroup, immunity: p.Options().TransactionTimeout}
 	var kept []byte
 	for name, value := range rocketfmt.Properties(encoded) {

@@ -72,7 +72,9 @@ func (r *Router) serveRouteConfig(_ context.Context, from rpc.Origin, _ *noReque
 	if !ok {
 		return nil, fmt.Errorf("this node has no replica of shard %d", shard)
 	}
-	notes, size, slots := map[string][]byte{}, 0, store.Slots()
+	notes := map[string][]byte{}
+	size := 0
+	slots := store.Slots()
 	for _, prefix := range []string{ClosedRecords, orderRecords} {
 		if err := store.States(prefix, func(record string, value []byte) error {
 			size += len(record) + len(value)

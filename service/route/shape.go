@@ -23,7 +23,8 @@ func ShapeOf(t *image.Topic, s *image.Shard) Shape {
 	if len(t.Configs) == 0 {
 		return out
 	}
-	out.Read, out.Write = shown(t, controller.ReadQueues, s, n), shown(t, controller.WriteQueues, s, n)
+	out.Read = shown(t, controller.ReadQueues, s, n)
+	out.Write = shown(t, controller.WriteQueues, s, n)
 	if perm, err := strconv.Atoi(configOn(t, controller.Perm, s.Name)); err == nil {
 		out.Perm = perm
 	}

@@ -72,7 +72,8 @@ func (r *Registry) Serve(ctx context.Context, from image.NodeID, channel uint8, 
 		return r.serveLegacy(ctx, from, channel, message)
 	}
 	in := fields.Reader{Rest: message}
-	name, shard := in.Text(), image.ShardID(in.U32())
+	name := in.Text()
+	shard := image.ShardID(in.U32())
 	if in.Failed {
 		return nil, errors.New("truncated call")
 	}

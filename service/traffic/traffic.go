@@ -95,7 +95,8 @@ func (t *Meter) CountSentBack(shard image.ShardID, topic image.UUID, group strin
 func (t *Meter) Sample() {
 	t.sampling.Lock()
 	defer t.sampling.Unlock()
-	img, now := t.Image(), t.Now()
+	img := t.Image()
+	now := t.Now()
 	counters := map[Flow]Amount{}
 	add := func(k Flow, by Amount) {
 		sum := counters[k]

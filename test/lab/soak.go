@@ -99,7 +99,9 @@ func (s soak) loads(n *node.Node) []workload.Options {
 		o.Protocol, o.Address = by.protocol, by.address
 		o.Topic, o.Rate = "plain-"+string(by.protocol), s.rate*by.share
 		all = append(all, o)
-		o.Topic, o.Rate, o.Delay = "delayed-"+string(by.protocol), s.rate*by.share/10, s.retention()/4
+		o.Topic = "delayed-" + string(by.protocol)
+		o.Rate = s.rate * by.share / 10
+		o.Delay = s.retention() / 4
 		all = append(all, o)
 	}
 	return all

@@ -99,7 +99,9 @@ func commitOffset(k *kafka, group string) error {
 		return err
 	}
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.Generation = 7, group, -1
+	r.Version = 7
+	r.Group = group
+	r.Generation = -1
 	r.Topics = []kmsg.OffsetCommitRequestTopic{
 		{Topic: canaryTopic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}},
 	}
@@ -132,7 +134,9 @@ func (a *availability) transact(k *kafka, id string) error {
 		return err
 	}
 	end := kmsg.NewPtrEndTxnRequest()
-	end.Version, end.TransactionalID, end.Commit = 3, id, true
+	end.Version = 3
+	end.TransactionalID = id
+	end.Commit = true
 	end.ProducerID, end.ProducerEpoch = producer.ProducerID, producer.ProducerEpoch
 	ended, err := k.request(coordinator, end)
 	if err != nil {
@@ -146,7 +150,9 @@ func (a *availability) transact(k *kafka, id string) error {
 // initProducer retries only while the previous transaction is completing.
 func initProducer(k *kafka, coordinator, id string) (*kmsg.InitProducerIDResponse, error) {
 	r := kmsg.NewPtrInitProducerIDRequest()
-	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 4, &id, 60_000
+	r.Version = 4
+	r.TransactionalID = &id
+	r.TransactionTimeoutMillis = 60_000
 	for deadline := time.Now().Add(2 * requestTimeout); ; {
 		response, err := k.request(coordinator, r)
 		if err != nil {

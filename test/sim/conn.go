@@ -60,7 +60,9 @@ func (s *stream) notify() {
 func (s *stream) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.err, s.broken, s.inFlight = syscall.ECONNRESET, syscall.ECONNRESET, nil
+	s.err = syscall.ECONNRESET
+	s.broken = syscall.ECONNRESET
+	s.inFlight = nil
 	s.notify()
 }
 

@@ -91,7 +91,9 @@ func (c *consumer) request(r kmsg.Request) (kmsg.Response, error) {
 
 func (c *consumer) fetchOffset(partition int32) (int64, error) {
 	r := kmsg.NewPtrOffsetFetchRequest()
-	r.Version, r.Group, r.RequireStable = 7, c.group, true
+	r.Version = 7
+	r.Group = c.group
+	r.RequireStable = true
 	t := kmsg.NewOffsetFetchRequestTopic()
 	t.Topic, t.Partitions = topic, []int32{partition}
 	r.Topics = append(r.Topics, t)
@@ -111,7 +113,9 @@ func (c *consumer) fetchOffset(partition int32) (int64, error) {
 
 func (c *consumer) commit(partition int32, offset int64) error {
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.Generation = 7, c.group, -1
+	r.Version = 7
+	r.Group = c.group
+	r.Generation = -1
 	if c.membership != nil {
 		r.MemberID, r.Generation = c.membership.id, c.membership.generation
 		if c.membership.ownership != nil {

@@ -137,7 +137,9 @@ func (m *consumerMember) rename() {
 // lose drops all partitions and rejoins.
 func (m *consumerMember) lose() {
 	m.ownership.release(m.membership.id, m.owned)
-	m.membership.generation, m.owned, m.synced = 0, nil, false
+	m.membership.generation = 0
+	m.owned = nil
+	m.synced = false
 }
 
 func (m *consumerMember) run() {
@@ -176,7 +178,10 @@ func (m *consumerMember) failed(err error) {
 func (m *consumerMember) leave() {
 	m.ownership.release(m.membership.id, m.owned) // before another member can get them
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group, m.membership.id, -1
+	r.Version = 1
+	r.Group = m.group
+	r.MemberID = m.membership.id
+	r.MemberEpoch = -1
 	_, _ = m.request(r) // otherwise the session times out
 	m.rename()
 }
@@ -184,7 +189,10 @@ func (m *consumerMember) leave() {
 // heartbeat reports the member's partitions, if the coordinator may not know them, and receives its assignment.
 func (m *consumerMember) heartbeat() error {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group, m.membership.id, m.membership.generation
+	r.Version = 1
+	r.Group = m.group
+	r.MemberID = m.membership.id
+	r.MemberEpoch = m.membership.generation
 	if !m.synced {
 		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = int32(consumerRebalance.Milliseconds()), []string{topic}
 		r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}

@@ -76,7 +76,8 @@ func (w *World) pressDisks(*rand.Rand) {
 	if w.bulk != nil {
 		return
 	}
-	b, nodes := w.newBulkWriter(bulkTopic, 99), w.nodes()
+	b := w.newBulkWriter(bulkTopic, 99)
+	nodes := w.nodes()
 	w.bulk = b
 	w.spawnPending(func() {
 		defer b.kafka.close()
@@ -107,7 +108,9 @@ func (w *World) outgrowDisks() {
 	}
 	b := w.newBulkWriter(bulkTopic, 98)
 	defer b.kafka.close()
-	b.newest, b.repeated, b.sent = w.bulk.newest, w.bulk.repeated, w.bulk.sent
+	b.newest = w.bulk.newest
+	b.repeated = w.bulk.repeated
+	b.sent = w.bulk.sent
 	if !b.create(compactPolicy) {
 		return
 	}

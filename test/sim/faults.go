@@ -110,7 +110,8 @@ func (w *World) stopOne(rng *rand.Rand) {
 
 // failOperation makes one of the next file operations fail. The node must stop if the operation was essential.
 func (w *World) failOperation(rng *rand.Rand) {
-	n, rule := w.victim(rng), faults.Failure(rng)
+	n := w.victim(rng)
+	rule := faults.Failure(rng)
 	n.inject(vfs.ErrInjected, func(disk *vfs.Fault) {
 		w.event("%v: operation %d of kind %v will fail", n, rule.Nth, rule.Kind)
 		disk.Inject(rule)

@@ -94,7 +94,8 @@ func (f *diskFault) delay(name string) {
 
 func faultyDisk(dir, cause string, syncTimes ...time.Duration) func(*World, *rand.Rand, *node, []*node) episode {
 	return func(_ *World, rng *rand.Rand, leader *node, others []*node) episode {
-		victim, syncTime := faults.Pick(rng, leader, others[0]), faults.Pick(rng, syncTimes...)
+		victim := faults.Pick(rng, leader, others[0])
+		syncTime := faults.Pick(rng, syncTimes...)
 		return episode{
 			begin: func() func() { return victim.delaySyncs(dir, syncTime) },
 			unfit: []*node{victim}, cause: cause, latency: usualLatency,

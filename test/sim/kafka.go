@@ -137,8 +137,10 @@ func (k *kafka) produceAs(version int16, transactionalID *string, partition int3
 		return 0, err
 	}
 	r := kmsg.NewPtrProduceRequest()
-	r.Version, r.TransactionID, r.Acks, r.TimeoutMillis = version, transactionalID, -1,
-		int32(requestTimeout.Milliseconds())
+	r.Version = version
+	r.TransactionID = transactionalID
+	r.Acks = -1
+	r.TimeoutMillis = int32(requestTimeout.Milliseconds())
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic = k.topic
 	p := kmsg.NewProduceRequestTopicPartition()
@@ -168,7 +170,9 @@ const (
 // coordinator finds the coordinator of a group or a transactional id.
 func (k *kafka) coordinator(kind int8, key string) (address string, err error) {
 	r := kmsg.NewPtrFindCoordinatorRequest()
-	r.Version, r.CoordinatorType, r.CoordinatorKey = 3, kind, key
+	r.Version = 3
+	r.CoordinatorType = kind
+	r.CoordinatorKey = key
 	response, err := k.request(k.anyNode(), r)
 	if err != nil {
 		return "", err
@@ -199,11 +203,17 @@ func (k *kafka) fetchBatches(partition int32, offset int64) (*kmsg.FetchResponse
 		return nil, err
 	}
 	r := kmsg.NewPtrFetchRequest()
-	r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.IsolationLevel = 11, 100, 1, 1<<20, k.isolation
+	r.Version = 11
+	r.MaxWaitMillis = 100
+	r.MinBytes = 1
+	r.MaxBytes = 1 << 20
+	r.IsolationLevel = k.isolation
 	t := kmsg.NewFetchRequestTopic()
 	t.Topic = k.topic
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
+	p.Partition = partition
+	p.FetchOffset = offset
+	p.PartitionMaxBytes = 1 << 20
 	t.Partitions = append(t.Partitions, p)
 	r.Topics = append(r.Topics, t)
 	response, err := k.request(address, r)
@@ -249,7 +259,9 @@ func (k *kafka) end(partition int32) (int64, error) {
 		return 0, err
 	}
 	r := kmsg.NewPtrListOffsetsRequest()
-	r.Version, r.ReplicaID, r.IsolationLevel = 5, -1, k.isolation
+	r.Version = 5
+	r.ReplicaID = -1
+	r.IsolationLevel = k.isolation
 	t := kmsg.NewListOffsetsRequestTopic()
 	t.Topic = k.topic
 	p := kmsg.NewListOffsetsRequestTopicPartition()
@@ -294,7 +306,9 @@ func (k *kafka) createTopic(partitions int32, settings ...[2]string) error {
 	r := kmsg.NewPtrCreateTopicsRequest()
 	r.Version, r.TimeoutMillis = 5, int32(requestTimeout.Milliseconds())
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = k.topic, partitions, -1
+	t.Topic = k.topic
+	t.NumPartitions = partitions
+	t.ReplicationFactor = -1
 	for _, s := range settings {
 		config := kmsg.NewCreateTopicsRequestTopicConfig()
 		config.Name, config.Value = s[0], &s[1]

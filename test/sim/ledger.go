@@ -163,7 +163,9 @@ func (l *ledger) audit() bool {
 				return false
 			}
 			p := &whole[i][partition]
-			p.reader, p.uncommitted, p.partition = s.reader(), i == uncommittedKind, partition
+			p.reader = s.reader()
+			p.uncommitted = i == uncommittedKind
+			p.partition = partition
 			for p.next < end {
 				if !l.c.retry("reading a transactional partition failed", func() error {
 					more, err := s.readLedger(partition, p.next)

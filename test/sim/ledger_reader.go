@@ -30,8 +30,8 @@ var ledgerKinds = [...]string{committedKind: "committed", uncommittedKind: "unco
 
 // sources returns one client of each kind.
 func (l *ledger) sources(number int) []ledgerSource {
-	c, u := l.newKafka("ledger-"+ledgerKinds[committedKind], number),
-		l.newKafka("ledger-"+ledgerKinds[uncommittedKind], number+1)
+	c := l.newKafka("ledger-"+ledgerKinds[committedKind], number)
+	u := l.newKafka("ledger-"+ledgerKinds[uncommittedKind], number+1)
 	c.isolation = readCommitted
 	return []ledgerSource{
 		ledgerKafka{c}, ledgerKafka{u}, ledgerRocket{newRocket(l.c, "ledger-"+ledgerKinds[rocketKind], number+2)},

@@ -104,7 +104,10 @@ func (m *member) handleError(err error) {
 func (m *member) join() error {
 	known := m.membership.rebalances.known()
 	r := kmsg.NewPtrJoinGroupRequest()
-	r.Version, r.Group, r.MemberID, r.ProtocolType = 5, m.group, m.membership.id, "consumer"
+	r.Version = 5
+	r.Group = m.group
+	r.MemberID = m.membership.id
+	r.ProtocolType = "consumer"
 	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = int32(sessionTimeout.Milliseconds()),
 		int32(rebalanceTimeout.Milliseconds())
 	subscription := kmsg.NewConsumerMemberMetadata()
@@ -135,7 +138,10 @@ func (m *member) join() error {
 // sync receives this member's partitions, which the group leader assigns.
 func (m *member) sync(joined *kmsg.JoinGroupResponse) error {
 	r := kmsg.NewPtrSyncGroupRequest()
-	r.Version, r.Group, r.MemberID, r.Generation = 3, m.group, m.membership.id, m.membership.generation
+	r.Version = 3
+	r.Group = m.group
+	r.MemberID = m.membership.id
+	r.Generation = m.membership.generation
 	for i, to := range joined.Members {
 		share := kmsg.NewConsumerMemberAssignment()
 		share.UserData = []byte(assignmentLabel(to.MemberID, joined.Generation))
@@ -174,7 +180,10 @@ func assignmentLabel(member string, generation int32) string {
 
 func (m *member) heartbeat() error {
 	r := kmsg.NewPtrHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.Generation = 3, m.group, m.membership.id, m.membership.generation
+	r.Version = 3
+	r.Group = m.group
+	r.MemberID = m.membership.id
+	r.Generation = m.membership.generation
 	response, err := m.request(r)
 	if err != nil {
 		return err
@@ -184,7 +193,9 @@ func (m *member) heartbeat() error {
 
 func (m *member) leave() {
 	r := kmsg.NewPtrLeaveGroupRequest()
-	r.Version, r.Group, r.MemberID = 1, m.group, m.membership.id
+	r.Version = 1
+	r.Group = m.group
+	r.MemberID = m.membership.id
 	_, _ = m.request(r) // otherwise the session times out
 	m.membership.id = ""
 }

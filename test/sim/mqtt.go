@@ -25,7 +25,8 @@ func (c *clients) runMQTT() {
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, w.profile.recoveryTimeout-requestTimeout)
 	defer cancel()
-	summary, err := "", workload.AwaitFlow(ctx)
+	summary := ""
+	err := workload.AwaitFlow(ctx)
 	if err == nil {
 		summary, err = workload.Finish(ctx, func(ctx context.Context, visit func(key, value string)) {
 			for next := int64(0); ctx.Err() == nil && k.pause(); {

@@ -232,7 +232,8 @@ func (a *attachment) connect(host hostID, to netip.AddrPort) (*conn, time.Durati
 	n.ports++
 	there, back := newStreams(n, a.host, host, n.ports)
 	from := addressOf(a.host, 20000+n.ports%40000)
-	near, far := newConn(a, back, there, from, to), newConn(l.owner, there, back, to, from)
+	near := newConn(a, back, there, from, to)
+	far := newConn(l.owner, there, back, to, from)
 	select {
 	case l.waiting <- far:
 	default:

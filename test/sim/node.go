@@ -248,7 +248,8 @@ func (n *node) forget() {
 		}
 	}
 	whole := n.disk
-	n.disk, n.past = whole.Reboot(vfs.ProcessCrash), whole.Reboot(vfs.ProcessCrash)
+	n.disk = whole.Reboot(vfs.ProcessCrash)
+	n.past = whole.Reboot(vfs.ProcessCrash)
 }
 
 // stop shuts the process down cleanly.

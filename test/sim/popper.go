@@ -80,7 +80,9 @@ func (p *popper) pop(q client.Queue, count int, invisible, wait time.Duration) (
 			p.c.w.violate("leases: malformed pop response: %v", err)
 			return nil
 		}
-		handle.QueueID, handle.Offset, body = m.QueueID, m.QueueOffset, rest
+		handle.QueueID = m.QueueID
+		handle.Offset = m.QueueOffset
+		body = rest
 		d := p.tasks.delivered(string(m.Body),
 			&delivery{attempt: int(m.ReconsumeTimes) + 1, requested: requested, until: requested.Add(invisible)})
 		got = append(got, &popped{d, q, handle})

@@ -86,14 +86,17 @@ func NewProfile(seed uint64) *Profile {
 	}
 	p.weights = faults.Weigh(rng, usual...)
 	p.derive()
-	p.updaters, p.segment = faults.Pick(rng, 0, 1, 2),
-		faults.Pick(rng, 50*time.Millisecond, 300*time.Millisecond, time.Second)
-	p.deletions, p.cleaning = faults.Pick(rng, 3*time.Second, 6*time.Second),
-		faults.Pick(rng, 100*time.Millisecond, 500*time.Millisecond, 2*time.Second)
+	p.updaters = faults.Pick(rng, 0, 1, 2)
+	p.segment = faults.Pick(rng, 50*time.Millisecond, 300*time.Millisecond, time.Second)
+	p.deletions = faults.Pick(rng, 3*time.Second, 6*time.Second)
+	p.cleaning = faults.Pick(rng, 100*time.Millisecond, 500*time.Millisecond, 2*time.Second)
 	p.rocketTable = rng.IntN(2) == 0
-	p.transactors, p.rivals = faults.Pick(rng, 0, 1, 2), faults.Pick(rng, 0, 2)
-	p.consumers, p.processors = faults.Pick(rng, 0, 2, 3), faults.Pick(rng, 0, 0, 2)
-	p.poppers, p.sharers = faults.Pick(rng, 0, 0, 2), faults.Pick(rng, 0, 0, 2)
+	p.transactors = faults.Pick(rng, 0, 1, 2)
+	p.rivals = faults.Pick(rng, 0, 2)
+	p.consumers = faults.Pick(rng, 0, 2, 3)
+	p.processors = faults.Pick(rng, 0, 0, 2)
+	p.poppers = faults.Pick(rng, 0, 0, 2)
+	p.sharers = faults.Pick(rng, 0, 0, 2)
 	p.smallSegments = rng.IntN(3) == 0
 	return p
 }
@@ -107,8 +110,15 @@ func (p *Profile) ledger() bool { return p.transactors+p.rivals+p.processors > 0
 // idle keeps only the clients that always run: one consumer, and one producer each of delayed and transactional
 // messages.
 func (p *Profile) idle() {
-	p.producers, p.plain, p.members, p.consumers, p.retriers, p.updaters, p.transactors, p.rivals, p.processors = 0, 0,
-		0, 0, 0, 0, 0, 0, 0
+	p.producers = 0
+	p.plain = 0
+	p.members = 0
+	p.consumers = 0
+	p.retriers = 0
+	p.updaters = 0
+	p.transactors = 0
+	p.rivals = 0
+	p.processors = 0
 	p.poppers, p.sharers = 0, 0
 }
 

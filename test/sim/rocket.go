@@ -207,7 +207,8 @@ func (d decider) prepare(q client.Queue) {
 		return
 	}
 	fields := response.Reader()
-	number, id := fields.Int64("queueOffset"), fields.String("msgId")
+	number := fields.Int64("queueOffset")
+	id := fields.String("msgId")
 	_, position, err := rocketfmt.ParseOffsetMessageID(id)
 	if err = errors.Join(fields.Err(), err); err != nil {
 		w.violate("malformed response to a half message: %v", err)
@@ -248,7 +249,9 @@ func (d decider) decide(q client.Queue, record history.Record, number, position 
 			pending, failed := admin.HalfMessages(ctx, b, d.name, math.MaxInt)
 			for _, h := range pending {
 				if h.UniqKey == record.String() {
-					name, number, position = h.Broker, h.TranStateTableOffset, h.CommitLogOffset
+					name = h.Broker
+					number = h.TranStateTableOffset
+					position = h.CommitLogOffset
 				}
 			}
 			if i := slices.IndexFunc(brokers, func(b client.Broker) bool { return b.Name == name }); i >= 0 {

@@ -72,7 +72,9 @@ func (s *sharer) acquire(partition int32, count int, wait time.Duration) (got []
 	if err != nil {
 		return nil
 	}
-	s.address, s.partition, s.epoch = address, partition, 0
+	s.address = address
+	s.partition = partition
+	s.epoch = 0
 	request := &kmsg.ShareFetchRequest{
 		Version: 2, GroupID: new(taskGroup), MemberID: &s.name, MaxWaitMillis: int32(wait.Milliseconds()), MinBytes: 1,
 		MaxBytes:   1 << 16,

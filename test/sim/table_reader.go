@@ -47,7 +47,11 @@ func newTableReader(t *table, source tableSource) *tableReader {
 }
 
 func (r *tableReader) startOver() {
-	r.next, r.got, r.reachedEnd, r.since, r.latest = 0, 0, false, time.Now(), map[string]int64{}
+	r.next = 0
+	r.got = 0
+	r.reachedEnd = false
+	r.since = time.Now()
+	r.latest = map[string]int64{}
 }
 
 func (r *tableReader) run() {

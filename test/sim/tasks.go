@@ -102,7 +102,9 @@ func (t *tasks) start() {
 
 // run writes tasks until the faults end, waits until the group has finished them, and reads its dead letters.
 func (t *tasks) run() {
-	w, k, r := t.c.w, t.kafka("tasks", 91), newRocket(t.c, "tasks", 92)
+	w := t.c.w
+	k := t.kafka("tasks", 91)
+	r := newRocket(t.c, "tasks", 92)
 	defer k.close()
 	defer r.close()
 	defer t.drained.Store(true)

@@ -104,7 +104,9 @@ func (t *transactor) runZombie() {
 	if t.zombie == nil {
 		return
 	}
-	w, self, x := t.l.c.w, t.self, t.open()
+	w := t.l.c.w
+	self := t.self
+	x := t.open()
 	t.self, t.zombie = *t.zombie, nil
 	partition := t.kafka.rng.Int32N(ledgerPartitions)
 	if offset, err := t.produce(partition, t.l.send(x, partition, "")); err == nil {
@@ -127,14 +129,17 @@ func (t *transactor) open() *transaction {
 // begin initializes the transactional id, which fences its previous owner.
 func (t *transactor) begin() bool {
 	r := kmsg.NewPtrInitProducerIDRequest()
-	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 4, &t.self.transactionalID,
-		int32(transactionTimeout.Milliseconds())
+	r.Version = 4
+	r.TransactionalID = &t.self.transactionalID
+	r.TransactionTimeoutMillis = int32(transactionTimeout.Milliseconds())
 	response, err := t.request(r)
 	if err == nil {
 		result := response.(*kmsg.InitProducerIDResponse)
 		if err = t.checkCode(result.ErrorCode); err == nil {
-			t.self.producer, t.self.epoch, t.self.sequences, t.ready = result.ProducerID, result.ProducerEpoch,
-				map[int32]int32{}, true
+			t.self.producer = result.ProducerID
+			t.self.epoch = result.ProducerEpoch
+			t.self.sequences = map[int32]int32{}
+			t.ready = true
 		}
 	}
 	return err == nil
@@ -222,8 +227,10 @@ func (t *transactor) write(x *transaction, partition int32, notes ...string) boo
 
 func (t *transactor) add(partition int32) error {
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch = 3, t.self.transactionalID, t.self.producer,
-		t.self.epoch
+	r.Version = 3
+	r.TransactionalID = t.self.transactionalID
+	r.ProducerID = t.self.producer
+	r.ProducerEpoch = t.self.epoch
 	r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: ledgerTopic, Partitions: []int32{partition}}}
 	response, err := t.request(r)
 	if err != nil {
@@ -269,8 +276,11 @@ func (t *transactor) bumpEpochIfUnsure(unsure bool) { t.ready = t.ready && (t.se
 
 func (t *transactor) endOnce(commit bool) error {
 	r := kmsg.NewPtrEndTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = 4, t.self.transactionalID, t.self.producer,
-		t.self.epoch, commit
+	r.Version = 4
+	r.TransactionalID = t.self.transactionalID
+	r.ProducerID = t.self.producer
+	r.ProducerEpoch = t.self.epoch
+	r.Commit = commit
 	if t.self.v2 {
 		r.Version = 5
 	}
@@ -283,7 +293,9 @@ func (t *transactor) endOnce(commit bool) error {
 		return err
 	}
 	if t.self.v2 {
-		t.self.producer, t.self.epoch, t.self.sequences = result.ProducerID, result.ProducerEpoch, map[int32]int32{}
+		t.self.producer = result.ProducerID
+		t.self.epoch = result.ProducerEpoch
+		t.self.sequences = map[int32]int32{}
 	}
 	return nil
 }

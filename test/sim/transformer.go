@@ -81,8 +81,11 @@ func (t *transformer) transform(from int32) {
 // commitInput commits an offset in the transaction.
 func (t *transformer) commitInput(partition int32, offset int64) bool {
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
-	r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch = 3, t.self.transactionalID, t.input.group,
-		t.self.producer, t.self.epoch
+	r.Version = 3
+	r.TransactionalID = t.self.transactionalID
+	r.Group = t.input.group
+	r.ProducerID = t.self.producer
+	r.ProducerEpoch = t.self.epoch
 	if m := t.input.membership; m != nil {
 		r.MemberID, r.Generation = m.id, m.generation
 	}
@@ -112,8 +115,11 @@ func (t *transformer) commitInput(partition int32, offset int64) bool {
 
 func (t *transformer) addGroup() error {
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = 3, t.self.transactionalID, t.self.producer,
-		t.self.epoch, t.input.group
+	r.Version = 3
+	r.TransactionalID = t.self.transactionalID
+	r.ProducerID = t.self.producer
+	r.ProducerEpoch = t.self.epoch
+	r.Group = t.input.group
 	response, err := t.request(r)
 	if err != nil {
 		return err

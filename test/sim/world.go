@@ -102,7 +102,10 @@ func Run(seed uint64, p *Profile, echo func(string)) *Report {
 		}
 	}
 	w.end()
-	r.Violations, r.Events, r.Faults, r.Elapsed = w.violations, w.events, w.faults, time.Since(w.start)
+	r.Violations = w.violations
+	r.Events = w.events
+	r.Faults = w.faults
+	r.Elapsed = time.Since(w.start)
 	h := fnv.New64a()
 	_, _ = h.Write(w.historyText.Bytes()) // cannot fail
 	_, _ = h.Write([]byte(strings.Join(r.Events, "\n")))

@@ -160,7 +160,9 @@ func (r *mqttRun) exchange(
 	}
 	all.Wait()
 	result := o.result(description, r.progress, time.Since(began), true)
-	result.Connections, result.Started, result.Ended = publishers+subscribers, began, time.Now()
+	result.Connections = publishers + subscribers
+	result.Started = began
+	result.Ended = time.Now()
 	return result, failed(ctx)
 }
 
@@ -313,7 +315,9 @@ func Idle(ctx context.Context, o Options, p *Progress) (Result, error) {
 		return Result{}, fmt.Errorf("after %d connections: %w", r.progress.Records.Load(), err)
 	}
 	result := o.result("idle", r.progress, time.Since(began), false)
-	result.Connections, result.Bytes, result.Started = o.Clients, 0, time.Now()
+	result.Connections = o.Clients
+	result.Bytes = 0
+	result.Started = time.Now()
 	select {
 	case <-time.After(o.Time):
 	case <-ctx.Done():

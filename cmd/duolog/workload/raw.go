@@ -262,7 +262,9 @@ func (r *rawReader) read(ctx context.Context, s *partitionSet) error {
 		for _, p := range s.partitions {
 			if next[p] < r.end[s.topic][p].Offset {
 				partition := kmsg.NewFetchRequestTopicPartition()
-				partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p, next[p], rawPartitionBytes
+				partition.Partition = p
+				partition.FetchOffset = next[p]
+				partition.PartitionMaxBytes = rawPartitionBytes
 				topic.Partitions = append(topic.Partitions, partition)
 			}
 		}
@@ -299,7 +301,9 @@ func (r *rawReader) count(s *partitionSet, response *kmsg.FetchResponse, next ma
 				if !rest.IsControl() {
 					r.progress.Records.Add(int64(rest.Count()))
 				}
-				next[p.Partition], r.bytes, rest = int64(rest.LastOffset())+1, r.bytes+int64(size), rest[size:]
+				next[p.Partition] = int64(rest.LastOffset()) + 1
+				r.bytes = r.bytes + int64(size)
+				rest = rest[size:]
 			}
 		}
 	}

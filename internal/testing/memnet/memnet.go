@@ -60,7 +60,8 @@ func (n *Network) Dial(_ context.Context, address string) (net.Conn, error) {
 	if l == nil || len(l.conns) == cap(l.conns) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: addrOf(at.Port()), Err: syscall.ECONNREFUSED}
 	}
-	client, server := addrOf(n.freePort()), addrOf(l.port)
+	client := addrOf(n.freePort())
+	server := addrOf(l.port)
 	near, far := net.Pipe()
 	l.conns <- conn{far, server, client}
 	return conn{near, client, server}, nil

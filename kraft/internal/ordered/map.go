@@ -67,7 +67,9 @@ func (m Map[K, V]) Floor(key K) (at K, value V, ok bool) {
 		if c := key.Compare(n.key); c < 0 {
 			n = n.left
 		} else {
-			at, value, ok = n.key, n.value, true
+			at = n.key
+			value = n.value
+			ok = true
 			if c == 0 {
 				return at, value, ok
 			}
@@ -104,9 +106,11 @@ func (m Map[K, V]) From(key K) iter.Seq[V] {
 func Changes[K Key[K], V comparable](before, after Map[K, V]) iter.Seq2[V, V] {
 	return func(yield func(V, V) bool) {
 		var none V
-		old, now := newTail(before.root), newTail(after.root)
+		old := newTail(before.root)
+		now := newTail(after.root)
 		for {
-			a, b := old.next(), now.next()
+			a := old.next()
+			b := now.next()
 			switch {
 			case a.tree == nil && b.tree == nil:
 				return

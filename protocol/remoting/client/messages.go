@@ -455,7 +455,9 @@ func NewMessage(m *remoting.Message, broker string) Message {
 	if m.BornHost.IsValid() && !m.BornHost.Addr().IsUnspecified() {
 		out.BornHost = m.BornHost.String()
 	}
-	out.ID, out.Keys, out.Tag = out.Properties["UNIQ_KEY"], out.Properties["KEYS"], out.Properties["TAGS"]
+	out.ID = out.Properties["UNIQ_KEY"]
+	out.Keys = out.Properties["KEYS"]
+	out.Tag = out.Properties["TAGS"]
 	return out
 }
 

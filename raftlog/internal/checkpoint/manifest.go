@@ -86,7 +86,12 @@ func decodeManifest(b []byte) (m Meta, runs []runInfo, err error) {
 	}
 	r := fields.Reader{Rest: body[len(manifestMagic):]}
 	copy(m.UID[:], r.Bytes(16))
-	m.Replica, m.Index, m.Term, m.Time, m.Hash, m.Top = r.U64(), r.U64(), r.U64(), int64(r.U64()), r.U64(), r.U64()
+	m.Replica = r.U64()
+	m.Index = r.U64()
+	m.Term = r.U64()
+	m.Time = int64(r.U64())
+	m.Hash = r.U64()
+	m.Top = r.U64()
 	m.Installed = r.U8() != 0
 	m.Members = append([]byte(nil), r.Bytes(int(r.U32()))...)
 	for n := r.U32(); n > 0 && !r.Failed; n-- {

@@ -128,8 +128,12 @@ func (c *Command) encode(seed uint32) []byte {
 
 // decode parses a command header. The returned checksum covers the header and the command's bytes.
 func (c *Command) decode(b []byte) (length, sum uint32) {
-	c.Kind, c.Version, c.Head = b[4], b[5], int(le.Uint16(b[6:]))
-	c.Index, c.Term, c.Time = le.Uint64(b[8:]), le.Uint64(b[16:]), int64(le.Uint64(b[24:]))
+	c.Kind = b[4]
+	c.Version = b[5]
+	c.Head = int(le.Uint16(b[6:]))
+	c.Index = le.Uint64(b[8:])
+	c.Term = le.Uint64(b[16:])
+	c.Time = int64(le.Uint64(b[24:]))
 	c.Offset, c.Note = le.Uint32(b[32:]), le.Uint32(b[36:])
 	return le.Uint32(b[40:]), le.Uint32(b)
 }

@@ -80,10 +80,16 @@ func (c *Command) encodeMerged(b []byte, seed uint32) []byte {
 }
 
 func (c *Command) decodeMerged(b []byte) {
-	c.Kind, c.Version, c.Head = b[4], b[5], int(le.Uint16(b[6:]))
-	c.Segment, c.Index, c.Term, c.Time = le.Uint64(b[8:]), le.Uint64(b[16:]), le.Uint64(b[24:]),
-		int64(le.Uint64(b[32:]))
-	c.Offset, c.Note, c.Order = le.Uint32(b[40:]), le.Uint32(b[44:]), le.Uint64(b[52:])
+	c.Kind = b[4]
+	c.Version = b[5]
+	c.Head = int(le.Uint16(b[6:]))
+	c.Segment = le.Uint64(b[8:])
+	c.Index = le.Uint64(b[16:])
+	c.Term = le.Uint64(b[24:])
+	c.Time = int64(le.Uint64(b[32:]))
+	c.Offset = le.Uint32(b[40:])
+	c.Note = le.Uint32(b[44:])
+	c.Order = le.Uint64(b[52:])
 	c.Bytes = b[mergedCommand:]
 }
 

@@ -42,7 +42,10 @@ func (l *Log) Append(hard *HardState, entries []Entry) error {
 // checkAppend checks an append against the log's invariants.
 func (l *Log) checkAppend(hard *HardState, entries []Entry) error {
 	l.mu.RLock()
-	old, ours, last, commit := l.hard, l.hardAppended, l.last, l.commit
+	old := l.hard
+	ours := l.hardAppended
+	last := l.last
+	commit := l.commit
 	l.mu.RUnlock()
 	if hard != nil && ours &&
 		(hard.Term < old.Term || hard.Term == old.Term && old.Vote != 0 && hard.Vote != old.Vote) {

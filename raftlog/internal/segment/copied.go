@@ -29,7 +29,9 @@ func CheckCopied(fs vfs.FS, uid [16]byte, name string) (Info, error) {
 	if err := file.Sync(); err != nil {
 		return Info{}, err
 	}
-	s.last, s.end, s.lastTime = r.table.last(), r.table.end, r.lastTime
+	s.last = r.table.last()
+	s.end = r.table.end
+	s.lastTime = r.lastTime
 	// This syncs the directory too.
 	return s.info(true), writeTable(fs, path.Join(path.Dir(name), s.name), uid, s.head.sequence, r.table)
 }

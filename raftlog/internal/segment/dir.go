@@ -92,7 +92,9 @@ func (s *spares) count() int {
 // syncs the contents before the name.
 func makeSegment(o *Options, h *header, need int64, pool *spares) (*segment, vfs.File, error) {
 	s := newSegment(baseName(h.first, h.sequence), 0)
-	s.last, s.end, s.lastTime = h.first-1, headerBytes, h.prevTime
+	s.last = h.first - 1
+	s.end = headerBytes
+	s.lastTime = h.prevTime
 	temp, file, err := segmentFile(o, h, s, wholeBlocks(headerBytes+need), pool)
 	if err != nil {
 		return nil, nil, notAllocated(err)

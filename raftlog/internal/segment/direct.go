@@ -62,7 +62,10 @@ func (d *directWriter) stop() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.free()
-	d.ring, d.older, d.newest, d.overwritten = nil, ringRange{}, ringRange{}, 0
+	d.ring = nil
+	d.older = ringRange{}
+	d.newest = ringRange{}
+	d.overwritten = 0
 }
 
 func (d *directWriter) closeFile() {

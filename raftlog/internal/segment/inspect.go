@@ -127,7 +127,10 @@ func (f *frame) export(off int64, payload []byte) Frame {
 		out.Kind, out.Hard = KindHard, &h
 	case typeBoot:
 		b := decodeBoot(payload)
-		out.Kind, out.BootID, out.Cut, out.Wall = KindBoot, b.id, b.cut, b.opened
+		out.Kind = KindBoot
+		out.BootID = b.id
+		out.Cut = b.cut
+		out.Wall = b.opened
 	case typeClean:
 		out.Kind, out.Wall = KindClean, int64(le.Uint64(payload))
 	}
@@ -169,7 +172,10 @@ func Verify(fs vfs.FS, dir string) (Report, error) {
 		v.report.Segments = append(v.report.Segments, s.info(i < len(segs)-1))
 	}
 	r := &v.replay
-	v.report.UID, v.report.Last, v.report.Hard, v.report.Clean = v.o.UID, r.last, r.hard, r.clean
+	v.report.UID = v.o.UID
+	v.report.Last = r.last
+	v.report.Hard = r.hard
+	v.report.Clean = r.clean
 	if len(segs) > 0 {
 		v.report.First = segs[0].head.first
 	}
@@ -257,7 +263,9 @@ func (v *verifier) tail(s *segment, file vfs.File) error {
 		return err
 	}
 	r := &v.replay
-	s.last, s.end, s.lastTime = r.table.last(), r.table.end, r.lastTime
+	s.last = r.table.last()
+	s.end = r.table.end
+	s.lastTime = r.lastTime
 	v.report.Torn = Stop{Offset: f.end.off, Torn: f.end.erase - f.end.off}
 	return nil
 }

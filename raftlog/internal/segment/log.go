@@ -72,7 +72,10 @@ func Create(o Options, index, term uint64, hard HardState) (*Log, error) {
 	l.files.adopt(s, file)
 	l.worker.zeroFill.start(s, s.end)
 	l.segs, l.tail = []*segment{s}, newTail(s, file)
-	l.last, l.hard, l.commit, l.durable = index, hard, max(hard.Commit, index), index
+	l.last = index
+	l.hard = hard
+	l.commit = max(hard.Commit, index)
+	l.durable = index
 	l.floors = [2]uint64{index, index}
 	l.relist()
 	l.start()

@@ -112,7 +112,10 @@ func follow(dir string, prev, s *segment) error {
 			"the next segment's header gives an invalid end for this segment: byte %d, entry %d", h.prevEnd,
 			h.prevLast))
 	}
-	prev.end, prev.link, prev.last, prev.lastTime = h.prevEnd, h.prevLink, h.prevLast, h.prevTime
+	prev.end = h.prevEnd
+	prev.link = h.prevLink
+	prev.last = h.prevLast
+	prev.lastTime = h.prevTime
 	return nil
 }
 
@@ -148,15 +151,22 @@ func (f *recovery) scan(o *Options, from int, floor uint64) error {
 		}
 	}
 	last := f.segs[len(f.segs)-1]
-	last.end, last.link, last.lastTime = f.end.off, r.table.link, r.lastTime
+	last.end = f.end.off
+	last.link = r.table.link
+	last.lastTime = r.lastTime
 	f.tail = newTail(last, nil)
 	f.tail.table = r.table
 	last.last = r.table.last()
 	if !last.empty() {
 		supersedeAll(f.segs[:len(f.segs)-1], last.head.first)
 	}
-	f.last, f.lastTime, f.hard, f.commit = r.last, r.lastTime, r.hard, r.commit
-	f.bootID, f.clean, f.topType = r.bootID, r.clean, r.topType
+	f.last = r.last
+	f.lastTime = r.lastTime
+	f.hard = r.hard
+	f.commit = r.commit
+	f.bootID = r.bootID
+	f.clean = r.clean
+	f.topType = r.topType
 	f.relist()
 	return nil
 }

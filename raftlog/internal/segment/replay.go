@@ -37,7 +37,10 @@ func (r *replay) begin(h header) (reason string) {
 			t.term(h.first-1))
 	}
 	r.head, r.table = h, &table{first: h.first, end: headerBytes, link: h.crc}
-	r.hard, r.bootID, r.clean, r.synced = h.hard, h.bootID, false, headerBytes
+	r.hard = h.hard
+	r.bootID = h.bootID
+	r.clean = false
+	r.synced = headerBytes
 	r.commit = max(r.commit, h.hard.Commit)
 	return ""
 }

@@ -26,7 +26,9 @@ type round struct {
 }
 
 func (r *round) setInternal(typ uint8, term uint64, payload []byte) {
-	r.internalType, r.internalTerm, r.internalPayload = typ, term, payload
+	r.internalType = typ
+	r.internalTerm = term
+	r.internalPayload = payload
 }
 
 // reset drops the references to the caller's memory.
@@ -35,7 +37,10 @@ func (r *round) reset() {
 	if cap(r.buf) > maxIdleRound {
 		r.buf = nil
 	}
-	r.internalType, r.internalPayload, r.entries, r.bufs = 0, nil, nil, r.bufs[:0]
+	r.internalType = 0
+	r.internalPayload = nil
+	r.entries = nil
+	r.bufs = r.bufs[:0]
 }
 
 // encode lays out the frames starting at off. f supplies the shared fields: commit and synced, and the index and time
@@ -44,15 +49,20 @@ func (r *round) encode(f frame, off int64, link uint32, seed uint32) {
 	r.prepare()
 	r.end, r.link = off, link
 	if r.internalType != 0 {
-		f.typ, f.term, f.check, f.length = r.internalType, r.internalTerm, checksum([][]byte{r.internalPayload}),
-			uint32(len(r.internalPayload))
+		f.typ = r.internalType
+		f.term = r.internalTerm
+		f.check = checksum([][]byte{r.internalPayload})
+		f.length = uint32(len(r.internalPayload))
 		r.head(&f, seed)
 		r.buf = append(r.buf, r.internalPayload...)
 		r.pad(len(r.internalPayload))
 	}
 	for i := range r.entries {
 		e := &r.entries[i]
-		f.typ, f.index, f.term, f.time = e.Type, e.Index, e.Term, e.Time
+		f.typ = e.Type
+		f.index = e.Index
+		f.term = e.Term
+		f.time = e.Time
 		f.length, f.check = uint32(e.Len()), e.CRC
 		if !e.HasCRC {
 			f.check = checksum(e.Payload)
@@ -83,7 +93,9 @@ func (r *round) prepare() {
 		r.buf = make([]byte, 0, need)
 	}
 	r.buf, r.mark = r.buf[:0], 0
-	r.bufs, r.offsets, r.checks = r.bufs[:0], r.offsets[:0], r.checks[:0]
+	r.bufs = r.bufs[:0]
+	r.offsets = r.offsets[:0]
+	r.checks = r.checks[:0]
 }
 
 func (r *round) head(f *frame, seed uint32) {

@@ -98,10 +98,14 @@ func Salvage(fs *vfs.Staged, uid [16]byte, dir string, floor Floor, repair Repai
 				return &CorruptError{File: dir, Index: after.first,
 					Reason: fmt.Sprintf("segment %d is missing", n.sequence+1)}
 			}
-			s.nextFirst, s.floor, s.floorTerm = after.first, after.first-1, 0
+			s.nextFirst = after.first
+			s.floor = after.first - 1
+			s.floorTerm = 0
 			if next, err := openHeader(&Options{FS: fs, Dir: dir, UID: uid}, after); err == nil &&
 				next.head.sequence != 0 {
-				s.next, s.end, s.floor = &next.head, next.head.prevEnd, next.head.prevLast
+				s.next = &next.head
+				s.end = next.head.prevEnd
+				s.floor = next.head.prevLast
 				if s.floor == after.first-1 {
 					s.floorTerm = next.head.termBefore
 				}
@@ -178,11 +182,18 @@ func (s *salvager) readHeader(uid [16]byte, n segmentName, prev *salvager, floor
 	s.head, s.changed = header{uid: uid, sequence: n.sequence, first: n.first, flags: flagSalvaged}, true
 	h := &s.head
 	first, found := s.probe(headerBytes)
-	h.created, h.firstTime, h.termBefore, h.hard = first.time, first.time, first.term, HardState{Term: first.term}
+	h.created = first.time
+	h.firstTime = first.time
+	h.termBefore = first.term
+	h.hard = HardState{Term: first.term}
 	switch {
 	case prev != nil:
-		h.prevSequence, h.prevEnd, h.prevLast = prev.head.sequence, prev.end, prev.last
-		h.prevLink, h.prevTime, h.hard = prev.lastLink(), prev.time, prev.hard()
+		h.prevSequence = prev.head.sequence
+		h.prevEnd = prev.end
+		h.prevLast = prev.last
+		h.prevLink = prev.lastLink()
+		h.prevTime = prev.time
+		h.hard = prev.hard()
 		h.termBefore, h.hard.Commit = prev.termOf(n.first-1), min(prev.commit, n.first-1)
 		if !found {
 			h.created, h.firstTime = prev.time, prev.time
@@ -263,7 +274,10 @@ func (s *salvager) durable(off int64) bool {
 
 // scan lists the frames, with replacements for corrupt ones.
 func (s *salvager) scan() error {
-	s.last, s.term, s.time, s.commit = s.head.first-1, s.head.termBefore, s.head.firstTime, s.head.hard.Commit
+	s.last = s.head.first - 1
+	s.term = s.head.termBefore
+	s.time = s.head.firstTime
+	s.commit = s.head.hard.Commit
 	off := int64(headerBytes)
 	for s.end == 0 || off < s.end {
 		f, intact := s.headerAt(off)
@@ -312,7 +326,9 @@ func (s *salvager) follows(f *frame) bool {
 func (s *salvager) add(f locatedFrame) {
 	s.frames, s.commit = append(s.frames, f), max(s.commit, f.commit)
 	if f.isEntry() {
-		s.last, s.term, s.time = f.index, f.term, f.time
+		s.last = f.index
+		s.term = f.term
+		s.time = f.time
 	}
 }
 
@@ -366,7 +382,9 @@ func (s *salvager) raiseTerm(minTerm uint64) {
 }
 
 func (f *locatedFrame) setPayload(payload []byte) {
-	f.payload, f.length, f.check = append([]byte{}, payload...), uint32(len(payload)), crc32c.Sum(payload)
+	f.payload = append([]byte{}, payload...)
+	f.length = uint32(len(payload))
+	f.check = crc32c.Sum(payload)
 }
 
 // write encodes the frames and the header into data, from the last frame backwards.

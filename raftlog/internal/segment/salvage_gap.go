@@ -18,7 +18,11 @@ func (s *salvager) repairPayload(f locatedFrame) error {
 		return nil
 	}
 	h := s.hole(f.off, f.index, f.off+frameSpan(int(f.length)))
-	h.Type, h.Term, h.Time, h.Payload, h.Check = f.typ, f.term, f.time, s.payloadOf(&f), f.check
+	h.Type = f.typ
+	h.Term = f.term
+	h.Time = f.time
+	h.Payload = s.payloadOf(&f)
+	h.Check = f.check
 	h.Min, h.Max = len(h.Payload), len(h.Payload)
 	return s.addEntry(f, h)
 }
@@ -49,7 +53,10 @@ func (s *salvager) addEntry(f locatedFrame, h *Hole) error {
 	if h.Payload == nil || crc32c.Sum(payload) != h.Check {
 		s.head.flags |= flagSalvaged
 	}
-	f.typ, f.index, f.term, f.time = h.Type, h.Index, h.Term, h.Time
+	f.typ = h.Type
+	f.index = h.Index
+	f.term = h.Term
+	f.time = h.Time
 	f.setPayload(payload)
 	s.add(f)
 	return nil
@@ -59,9 +66,13 @@ func (s *salvager) addEntry(f locatedFrame, h *Hole) error {
 // there. Each begins no later than the original did, and the last one fills the rest.
 func (s *salvager) fillGap(off int64) error {
 	s.changed = true
-	last, end, term := s.floor, s.end, s.floorTerm
+	last := s.floor
+	end := s.end
+	term := s.floorTerm
 	if next, ok := s.probe(off); ok {
-		last, end, term = next.index, next.off, 0
+		last = next.index
+		end = next.off
+		term = 0
 		if next.isEntry() {
 			last--
 		}
@@ -99,7 +110,9 @@ func (s *salvager) fillGap(off int64) error {
 
 // fillInternal fills a gap that had no entries with internal frames.
 func (s *salvager) fillInternal(off, end int64) error {
-	hard, boot, clean := frameSpan(hardPayloadBytes), frameSpan(bootPayloadBytes), frameSpan(cleanPayloadBytes)
+	hard := frameSpan(hardPayloadBytes)
+	boot := frameSpan(bootPayloadBytes)
+	clean := frameSpan(cleanPayloadBytes)
 	for boots := int64(0); boots < 4; boots++ {
 		for cleans := int64(0); cleans < 5; cleans++ {
 			rest := end - off - boots*boot - cleans*clean
@@ -162,7 +175,9 @@ func (s *salvager) truncate(
 		}
 	}
 	clear(s.data[end:])
-	s.next, s.nextFirst, s.end = nil, 0, end
+	s.next = nil
+	s.nextFirst = 0
+	s.end = end
 	if err := s.stage(fs, path.Join(dir, segments[0].name), floor); err != nil {
 		return err
 	}
@@ -181,7 +196,8 @@ func FindEntry(uid [16]byte, name string, data []byte, index uint64) (found Fram
 	for f, more := s.probe(headerBytes); more; f, more = s.probe(f.off + frameSpan(int(f.length))) {
 		if f.isEntry() && f.index == index {
 			payload := s.payloadOf(&f)
-			found, ok = f.export(f.off, payload), crc32c.Sum(payload) == f.check
+			found = f.export(f.off, payload)
+			ok = crc32c.Sum(payload) == f.check
 		}
 	}
 	return found, ok

@@ -153,7 +153,9 @@ func (s *scanner) probe(block []byte, off, from int64, found *lookahead) {
 		}
 		found.end = max(found.end, at+frameSpan(int(f.length)))
 		if int64(f.synced) > from && !found.durable {
-			found.durable, found.by, found.synced = true, at, f.synced
+			found.durable = true
+			found.by = at
+			found.synced = f.synced
 		}
 	}
 }

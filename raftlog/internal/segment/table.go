@@ -104,7 +104,9 @@ func decodeTable(b []byte, uid [16]byte, sequence, first uint64) (*table, error)
 	if crc32c.Sum(body) != le.Uint32(b[len(b)-4:]) {
 		return nil, fmt.Errorf("%w: checksum mismatch", errBadTable)
 	}
-	count, runs, end := le.Uint64(b[48:]), le.Uint64(b[56:]), le.Uint64(b[64:])
+	count := le.Uint64(b[48:])
+	runs := le.Uint64(b[56:])
+	end := le.Uint64(b[64:])
 	size := uint64(len(body) - tableHeaderBytes)
 	switch {
 	case [16]byte(b[16:32]) != uid, le.Uint64(b[32:]) != sequence, le.Uint64(b[40:]) != first:

@@ -49,7 +49,9 @@ func (t *traffic) write(now time.Time, bytes int64) bool {
 			large = unsyncedWrite
 		}
 		t.direct = fast && !paused && t.bytes >= t.writes*large
-		t.began, t.bytes, t.writes = now, 0, 0
+		t.began = now
+		t.bytes = 0
+		t.writes = 0
 	}
 	t.bytes += bytes
 	t.writes++

@@ -37,7 +37,9 @@ func (l *Log) start() {
 	if l.o.Foreground {
 		return
 	}
-	w.wake, w.quit, w.done = notify.NewSignal(), make(chan struct{}), make(chan struct{})
+	w.wake = notify.NewSignal()
+	w.quit = make(chan struct{})
+	w.done = make(chan struct{})
 	go func() {
 		defer close(w.done)
 		for {
@@ -184,7 +186,8 @@ func (l *Log) trim(s *segment) error {
 // roll allocates one itself.
 func (l *Log) prepareSpare() {
 	defer l.o.Space.Refresh()
-	name, size := l.spares.newName(), l.o.Space.Refresh().SegmentBytes(l.o.SegmentBytes)
+	name := l.spares.newName()
+	size := l.o.Space.Refresh().SegmentBytes(l.o.SegmentBytes)
 	file, err := newFile(l.o.FS, path.Join(l.o.Dir, name), size)
 	if err == nil {
 		err = file.Close()

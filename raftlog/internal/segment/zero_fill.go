@@ -46,7 +46,9 @@ func (a *zeroFiller) start(s *segment, end int64) {
 	for a.busy != 0 {
 		a.free.Wait()
 	}
-	a.seg, a.zeroed, a.filling = s, end, false
+	a.seg = s
+	a.zeroed = end
+	a.filling = false
 	if s.head.flags&flagWritten != 0 {
 		a.zeroed = s.size
 	}

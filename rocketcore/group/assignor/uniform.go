@@ -164,7 +164,9 @@ func (u *uniform) compare(a, b int) int { return cmp.Compare(len(u.shares[a]), l
 // move moves one partition of a topic from its most loaded owner to its least loaded subscriber. It returns false if
 // that would not improve the balance.
 func (u *uniform) move(t int, readers []int) bool {
-	to, from, at := slices.MinFunc(readers, u.compare), -1, 0
+	to := slices.MinFunc(readers, u.compare)
+	from := -1
+	at := 0
 	for _, i := range readers {
 		if len(u.shares[i]) < len(u.shares[to])+2 || from >= 0 && len(u.shares[i]) <= len(u.shares[from]) {
 			continue

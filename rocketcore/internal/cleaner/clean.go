@@ -116,7 +116,10 @@ func Scan(ctx context.Context, source Source, o Options) (*Round, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("read keys: %w", err), r.Close())
 	}
-	r.seen, r.batches, r.next, r.committed = 0, 0, 1, map[int64]bool{}
+	r.seen = 0
+	r.batches = 0
+	r.next = 1
+	r.committed = map[int64]bool{}
 	return r, nil
 }
 
@@ -242,7 +245,9 @@ func (r *Round) Copy(source Source, add func(*compacted.Batch) error) error {
 		left, err := r.reduce(b, r.plans[read])
 		read++
 		if read == len(r.plans) {
-			read, r.plans, r.newer = 0, r.plans[:0], r.newer[:0]
+			read = 0
+			r.plans = r.plans[:0]
+			r.newer = r.newer[:0]
 		}
 		if err != nil || left == nil {
 			return err

@@ -24,7 +24,9 @@ func Check(fs vfs.FS, name string, uid [16]byte, visit func(Part, *Batch) error)
 		part := (&piece{from: x.from, to: x.to, file: f, extent: x}).part()
 		parts = append(parts, part)
 		got := newExtent(x.queue, x.from, at)
-		got.firstRow, got.to, got.end = rows, x.to, x.end
+		got.firstRow = rows
+		got.to = x.to
+		got.end = x.end
 		next, begun := x.from, int64(0)
 		err := handle{open, context.Background()}.scan(x.begin, x.end, func(b *Batch) (bool, error) {
 			if b.End() <= next || b.Base >= x.to || b.Base < next && next > x.from {

@@ -136,7 +136,9 @@ func decodeHeader(block []byte, uid [16]byte, name Name, size int64) (header, er
 	le := binary.LittleEndian
 	h := header{name: Name{int(le.Uint16(block[10:])), le.Uint64(block[32:])}}
 	copy(h.uid[:], block[16:])
-	h.first, h.last, h.origin = le.Uint64(block[40:]), le.Uint64(block[48:]), le.Uint64(block[56:])
+	h.first = le.Uint64(block[40:])
+	h.last = le.Uint64(block[48:])
+	h.origin = le.Uint64(block[56:])
 	n := int(le.Uint32(block[12:]))
 	switch {
 	case [8]byte(block) != magic:

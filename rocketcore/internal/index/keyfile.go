@@ -182,7 +182,8 @@ func (k *KeyFiles) Find(s Segment, key Key, below uint64, dst []KeyRow) (int, er
 		return 0, f.corruptf("the file covers entries %d to %d, the segment has %d to %d", f.head.first, f.head.last,
 			s.First, s.Last)
 	}
-	rows, pages := f.head.section(sectionKeys), f.head.section(sectionFilter)
+	rows := f.head.section(sectionKeys)
+	pages := f.head.section(sectionFilter)
 	if (pages.rows == 0) != (rows.rows == 0) {
 		return 0, f.corruptf("%d key rows have %d filter pages", rows.rows, pages.rows)
 	}

@@ -22,7 +22,10 @@ func (s *Set) Reset() error {
 	for n := range s.merged {
 		s.files.drop(n)
 	}
-	s.states, s.merged, s.ready, s.junk = nil, map[Name]bool{}, false, nil
+	s.states = nil
+	s.merged = map[Name]bool{}
+	s.ready = false
+	s.junk = nil
 	s.resets++
 	s.refresh()
 	// Remove the files now rather than in the worker: the new log's segments have the same numbers, so Reconcile would

@@ -149,7 +149,10 @@ func (x *Index) reset(keepFiles bool) error {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.filed, x.incarnation, x.floor, x.kept = filed, applied.Incarnation, 0, nil
+	x.filed = filed
+	x.incarnation = applied.Incarnation
+	x.floor = 0
+	x.kept = nil
 	if len(segments) > 0 {
 		x.floor = segments[0].Sequence
 	}

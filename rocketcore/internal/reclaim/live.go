@@ -117,10 +117,14 @@ func (r *Reclaimer) waits(row *index.Hidden) bool {
 
 // choose selects the commands that a pack keeps, ordered so that those of one queue are adjacent.
 func (k *liveRecords) choose(e *raftlog.Entry, keep func(command int, note uint32, order uint64)) {
-	command, first, kept := -1, 0, false
+	command := -1
+	first := 0
+	kept := false
 	for b := range state.Batches(e) {
 		if b.Command != command {
-			command, first, kept = b.Command, b.At.Ordinal(), false
+			command = b.Command
+			first = b.At.Ordinal()
+			kept = false
 		}
 		if k.next == len(k.at) || k.at[k.next] < uint64(b.At) {
 			return // done reports a skipped position

@@ -71,7 +71,9 @@ type unit struct {
 
 func (u *unit) add(o *unit) {
 	u.segments = append(u.segments, o.segments...)
-	u.bytes, u.live, u.packs = u.bytes+o.bytes, u.live+o.live, u.packs+o.packs
+	u.bytes = u.bytes + o.bytes
+	u.live = u.live + o.live
+	u.packs = u.packs + o.packs
 }
 
 func (u *unit) first() uint64 { return u.segments[0].Sequence }
@@ -136,7 +138,8 @@ func (r *Reclaimer) packed() []raftlog.SegmentInfo {
 
 // packable returns the log's leading segments that are permanently closed and have a sidecar.
 func (r *Reclaimer) packable() []raftlog.SegmentInfo {
-	settled, segments := r.cfg.Log.CompactionLimit(), r.logSegments()
+	settled := r.cfg.Log.CompactionLimit()
+	segments := r.logSegments()
 	for i, g := range segments {
 		if !g.Closed || g.Last > settled || !r.cfg.Index.Durable(g.Sequence) {
 			return segments[:i]
@@ -250,7 +253,9 @@ func (r *Reclaimer) packUnits() (units []unit, err error) {
 
 func (r *Reclaimer) unit(g raftlog.SegmentInfo) (unit, error) {
 	v, err := r.estimate(&g)
-	now, bytes, packs := r.cfg.Log.LogTime(), g.Bytes, 0
+	now := r.cfg.Log.LogTime()
+	bytes := g.Bytes
+	packs := 0
 	if g.Packed {
 		bytes, packs = g.Kept, 1
 	}
@@ -326,7 +331,9 @@ func (r *Reclaimer) keptUntil(g *raftlog.SegmentInfo, run *index.Run) int64 {
 // pack copies the live data of adjacent segments into packs. It frees the segments of each pack before it writes the
 // next one, so it needs space for only one.
 func (r *Reclaimer) pack(segments []raftlog.SegmentInfo) error {
-	needed, first, bytes := map[uint64]*liveRecords{}, 0, int64(0)
+	needed := map[uint64]*liveRecords{}
+	first := 0
+	bytes := int64(0)
 	for i := range segments {
 		n, err := r.measure(&segments[i])
 		if err != nil {
@@ -338,7 +345,9 @@ func (r *Reclaimer) pack(segments []raftlog.SegmentInfo) error {
 			if err := r.packPiece(segments[first:i], needed, bytes); err != nil {
 				return err
 			}
-			needed, first, bytes = map[uint64]*liveRecords{}, i, 0
+			needed = map[uint64]*liveRecords{}
+			first = i
+			bytes = 0
 		}
 		needed[segments[i].Sequence] = n
 		bytes += n.bytes
@@ -357,7 +366,9 @@ func (r *Reclaimer) measure(g *raftlog.SegmentInfo) (*liveRecords, error) {
 		return nil, fmt.Errorf("find live data of segment %d: %w", g.Sequence, err)
 	}
 	v := r.estimates[g.Sequence]
-	v.live, v.batches, v.freed = n.bytes, int64(len(n.at)), freed
+	v.live = n.bytes
+	v.batches = int64(len(n.at))
+	v.freed = freed
 	r.estimates[g.Sequence] = v
 	return n, nil
 }

@@ -109,7 +109,9 @@ func New(cfg Config) *Reclaimer {
 func (r *Reclaimer) begin() (end func()) {
 	generation, release := r.cfg.Log.HoldGeneration()
 	if generation != r.generation {
-		r.generation, r.dead, r.segment = generation, 0, 0
+		r.generation = generation
+		r.dead = 0
+		r.segment = 0
 		clear(r.referred)
 		clear(r.estimates)
 		clear(r.inspections)

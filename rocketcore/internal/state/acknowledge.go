@@ -63,7 +63,8 @@ func (c *Acknowledge) encode() (head, body []byte) {
 
 func (c *Acknowledge) decode(head, body []byte) error {
 	r := read(head, body)
-	c.Group, c.Queue = r.Text(), r.queue()
+	c.Group = r.Text()
+	c.Queue = r.queue()
 	c.Items = make([]Acknowledgement, r.Count(acknowledgementBytes))
 	for i := range c.Items {
 		c.Items[i] = Acknowledgement{message.Offset(r.I64()), r.U64(), AckType(r.U8()), r.I64()}
@@ -114,9 +115,13 @@ func (i *Acknowledgement) apply(s *applyContext, q *LeasedQueue) error {
 	case Extend:
 		l.Until = s.time + i.For
 	case Return:
-		l.Until, l.Holder, l.Count = s.time, 0, max(l.Count, 1)-1
+		l.Until = s.time
+		l.Holder = 0
+		l.Count = max(l.Count, 1) - 1
 	case Reject:
-		l.Until, l.Holder, l.Rejected = s.time, 0, true
+		l.Until = s.time
+		l.Holder = 0
+		l.Rejected = true
 	}
 	s.Leases.set(q, i.Offset, l)
 	return nil

@@ -113,12 +113,17 @@ func (c *Acquire) encode() (head, body []byte) {
 
 func (c *Acquire) decode(head, body []byte) error {
 	r := read(head, body)
-	c.Group, c.Queue = r.Text(), r.queue()
-	c.Holder, c.For, c.Attempt = r.U64(), r.I64(), r.U64()
+	c.Group = r.Text()
+	c.Queue = r.queue()
+	c.Holder = r.U64()
+	c.For = r.I64()
+	c.Attempt = r.U64()
 	flags := r.U32()
 	c.Ordered = flags&flagOrdered != 0
-	c.MaxDeliveries, c.Limit = r.U32(), r.U32()
-	c.From, c.To = message.Offset(r.I64()), message.Offset(r.I64())
+	c.MaxDeliveries = r.U32()
+	c.Limit = r.U32()
+	c.From = message.Offset(r.I64())
+	c.To = message.Offset(r.I64())
 	left := uint64(MaxAcquired)
 	for _, runs := range [...]*[]OffsetRun{&c.Again, &c.Gone, &c.New} {
 		for range r.Count(offsetRunBytes) {
@@ -132,7 +137,8 @@ func (c *Acquire) decode(head, body []byte) error {
 	}
 	if flags&flagKeys != 0 {
 		for range r.Count(newKeyBytes) {
-			key, waits := r.U32(), r.U8()
+			key := r.U32()
+			waits := r.U8()
 			r.Failed = r.Failed || waits > 1
 			c.Keys = append(c.Keys, NewKey{OrderKey(key), waits == 1})
 		}
@@ -168,7 +174,9 @@ func (c *Acquire) apply(s *applyContext) any {
 		c.acquireNew(s, q, a)
 	}
 	if len(a.Records) > 0 {
-		q.Acquired, q.Attempt, q.Holder = s.time, c.Attempt, c.Holder
+		q.Acquired = s.time
+		q.Attempt = c.Attempt
+		q.Holder = c.Holder
 	}
 	a.Acknowledged = s.Leases.Acknowledged(q)
 	s.mix(q.ID, uint64(q.Next), uint64(a.Acknowledged), c.Holder, uint64(a.Until), uint64(s.Leases.Count(q)))

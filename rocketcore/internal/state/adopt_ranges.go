@@ -45,7 +45,10 @@ func (c *AdoptRanges) apply(s *applyContext) any {
 		return ErrUnknownQueue
 	}
 	for _, r := range c.Ranges {
-		r.Adopted, r.Lowest, r.Beyond, r.Before = true, at, at+message.Position(r.Span), q.Bytes
+		r.Adopted = true
+		r.Lowest = at
+		r.Beyond = at + message.Position(r.Span)
+		r.Before = q.Bytes
 		at = r.Beyond
 		switch {
 		case r.To <= q.End:
@@ -55,7 +58,9 @@ func (c *AdoptRanges) apply(s *applyContext) any {
 		case q.Evicted.Until != q.End || r.From != q.End:
 			return ErrOffsetOutOfRange
 		}
-		q.End, q.Bytes, q.MaxTime = r.To, q.Bytes+r.Bytes, max(q.MaxTime, r.MaxTime)
+		q.End = r.To
+		q.Bytes = q.Bytes + r.Bytes
+		q.MaxTime = max(q.MaxTime, r.MaxTime)
 		s.Tiers.extend(c.Queue, q, r)
 		s.Tiers.evict(q, Eviction{q.End, q.Bytes})
 		s.Tiers.Adoptions++

@@ -46,7 +46,8 @@ func (c *BeginTransaction) decode(head, body []byte) error {
 	}
 	r := read(head, nil)
 	first := r.U64()
-	flags, crc := r.U32(), r.U32()
+	flags := r.U32()
+	crc := r.U32()
 	if r.Failed || flags > flagStrict|flagTerm || flags == flagTerm || flags&flagTerm != 0 && first == 0 ||
 		crc != crc32c.Sum(head[:BeginHead-4]) {
 		return ErrUndecodable

@@ -135,7 +135,8 @@ const exportedAtOnce = 1024
 // chunkBytes only if it has a single record. There is at least one chunk. The state of other slots may change whenever
 // lock is not held.
 func (s *State) ExportSlots(lock sync.Locker, c *ChangeSlots, chunkBytes int) [][]byte {
-	others, chunks := c.selection(), [][]byte{AppendTerm(nil, 0)}
+	others := c.selection()
+	chunks := [][]byte{AppendTerm(nil, 0)}
 	var encoded []byte
 	add := func(step *Step) {
 		encoded = AppendStep(encoded[:0], step)

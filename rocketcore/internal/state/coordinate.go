@@ -96,10 +96,14 @@ func (c *Coordinate) decode(head, body []byte) error {
 			s.Value = r.Bytes(r.Count(1))
 			r.Failed = r.Failed || len(s.Value) == 0
 		case StepCommit:
-			s.Queue, s.Offset, s.LeaderEpoch, s.Expires = r.queue(), message.Offset(r.I64()), int32(r.U32()), r.I64()
+			s.Queue = r.queue()
+			s.Offset = message.Offset(r.I64())
+			s.LeaderEpoch = int32(r.U32())
+			s.Expires = r.I64()
 			s.Metadata = r.Text()
 		case StepForget:
-			s.Queue, s.Time = r.queue(), r.I64()
+			s.Queue = r.queue()
+			s.Time = r.I64()
 		case StepDelete, StepForgetAll:
 		default:
 			r.Failed = true

@@ -23,7 +23,9 @@ func (c *DiscardRemote) apply(s *applyContext) any {
 			continue
 		}
 		if q.Evicted.Until > q.Start {
-			q.Start, q.Trimmed, q.Expiry = q.Evicted.Until, max(q.Trimmed, q.Evicted.Before), 0
+			q.Start = q.Evicted.Until
+			q.Trimmed = max(q.Trimmed, q.Evicted.Before)
+			q.Expiry = 0
 		}
 		s.Tiers.drop(q, q.End)
 		s.mix(q.ID, uint64(q.Start), uint64(q.Trimmed))

@@ -78,7 +78,9 @@ func (c *EndTransaction) offset(i int, size uint32) uint32 {
 func (c *EndTransaction) decode(head, body []byte) error {
 	whole := join(head, body)
 	r := read(whole, nil)
-	c.Term, c.ProducerID, c.ProducerEpoch = r.U64(), r.I64(), int16(r.U16())
+	c.Term = r.U64()
+	c.ProducerID = r.I64()
+	c.ProducerEpoch = int16(r.U16())
 	flags := r.U16()
 	c.Commit, c.Bumped = flags&flagCommit != 0, flags&flagBumped != 0
 	c.CoordinatorEpoch = int32(r.U32())

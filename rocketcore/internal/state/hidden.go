@@ -101,7 +101,8 @@ func (s *applyContext) deliver(b *Batch, allowed bool) *Queue {
 		s.Rejected.add(b.At)
 		return nil
 	}
-	e, ref := b.Entry(s.time), b.Ref(row.value.ID, int64(row.value.End))
+	e := b.Entry(s.time)
+	ref := b.Ref(row.value.ID, int64(row.value.End))
 	s.Index.Refer(&ref)
 	s.store(row, &e, false)
 	return &row.value

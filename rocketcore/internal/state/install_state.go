@@ -140,7 +140,9 @@ func (s *applyContext) installProducer(queue uint64, moved *MovedProducer, at me
 
 func (s *applyContext) installGroup(queue message.Queue, g *MovedGroup) {
 	q := s.leasedQueue(OffsetKey{g.Name, queue}, g.Next)
-	q.Acquired, q.Attempt, q.Holder = g.Acquired, g.Attempt, g.Holder
+	q.Acquired = g.Acquired
+	q.Attempt = g.Attempt
+	q.Holder = g.Holder
 	s.mix(q.ID, uint64(q.Next))
 	for i := 0; i < len(g.Leases) && !s.faults.ForgetMovedLeases; i++ {
 		l := &g.Leases[i]
@@ -193,7 +195,8 @@ func (e *exporter) flush() {
 // Export returns the bodies of the InstallState commands for a sealed queue, with the given coordinator records. It
 // scans all producers of the shard.
 func (s *State) Export(k message.Queue, records []MovedRecord) [][]byte {
-	q, e := s.Queues.Get(k), exporter{current: InstallState{Queue: k, Attempt: s.Moves.Of(k).Attempt}}
+	q := s.Queues.Get(k)
+	e := exporter{current: InstallState{Queue: k, Attempt: s.Moves.Of(k).Attempt}}
 	producer := func(id int64, p *Producer) {
 		moved := MovedProducer{id, encodeProducer(p)}
 		e.current.Producers = append(e.current.Producers, moved)

@@ -68,7 +68,9 @@ func cutOrigin(b []byte) (o *Origin, rest []byte) {
 		Epoch: int32(r.U32()),
 	}
 	word := r.U32()
-	o.Span, o.Commit, o.Prepared = int(word&(originCommit-1)), word&originCommit != 0, word&originPrepared != 0
+	o.Span = int(word & (originCommit - 1))
+	o.Commit = word&originCommit != 0
+	o.Prepared = word&originPrepared != 0
 	if r.Failed || word >= originPrepared<<1 || o.Base < 0 || o.Base > math.MaxInt64-originCommit || o.Begun >= o.Base {
 		return nil, nil
 	}

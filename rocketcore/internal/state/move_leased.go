@@ -34,7 +34,9 @@ func (c *MoveLeased) encode() (head, body []byte) {
 
 func (c *MoveLeased) decode(head, body []byte) error {
 	r := read(head, body)
-	c.Group, c.Queue, c.Offset = r.Text(), r.queue(), message.Offset(r.I64())
+	c.Group = r.Text()
+	c.Queue = r.queue()
+	c.Offset = message.Offset(r.I64())
 	if r.Failed {
 		return ErrUndecodable
 	}

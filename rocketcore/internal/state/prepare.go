@@ -53,8 +53,10 @@ func (c *Prepare) decode(head, body []byte) error {
 		head, body = body, nil
 	}
 	r := read(head, nil)
-	c.Immunity, c.Limit = r.I64(), r.U32()
-	length, zero := r.U16(), r.U16()
+	c.Immunity = r.I64()
+	c.Limit = r.U32()
+	length := r.U16()
+	zero := r.U16()
 	c.Group = string(r.Bytes(int(length)))
 	crc := r.U32()
 	if r.Failed || zero != 0 || length > MaxGroup || crc != crc32c.Sum(head[:prepareHead+int(length)]) {

@@ -70,7 +70,9 @@ type entryReader struct {
 // begin starts the next command. Its first record follows those of the previous command, unless packing has removed
 // commands from the entry.
 func (r *entryReader) begin(i int, c *raftlog.Applied) {
-	r.command, r.location, r.batches = i, c.Location, r.batches[:0]
+	r.command = i
+	r.location = c.Location
+	r.batches = r.batches[:0]
 	if c.Packed {
 		r.next = int(c.Note)
 	}
@@ -110,7 +112,10 @@ func (r *entryReader) number(count int) (message.Position, error) {
 func (b *Batch) Entry(time int64) index.Entry {
 	e := index.Entry{Count: b.Count, Index: b.At.Index(), Ordinal: b.At.Ordinal()}
 	if d := b.Delivers; d != nil {
-		e.Size, e.Tag, e.HasTag, e.Refers = int(d.Size), d.Tag, d.HasTag, true
+		e.Size = int(d.Size)
+		e.Tag = d.Tag
+		e.HasTag = d.HasTag
+		e.Refers = true
 		e.MaxTime = d.Due
 		if d.Due == PreparedDue { // use the due time or the commit time
 			e.MaxTime = time

@@ -71,7 +71,10 @@ func (c *Schedule) decode(head, body []byte) error {
 	offset := uint64(ScheduleHead(n))
 	for i := range c.Parts {
 		p := &c.Parts[i]
-		p.Due, p.Size, p.IDHash, p.Offset = r.I64(), r.U32(), r.U32(), uint32(offset)
+		p.Due = r.I64()
+		p.Size = r.U32()
+		p.IDHash = r.U32()
+		p.Offset = uint32(offset)
 		offset += uint64(p.Size)
 	}
 	crc := r.U32()

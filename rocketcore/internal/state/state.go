@@ -161,8 +161,12 @@ func (s *State) Apply(e *raftlog.Entry, results []any) *Effects {
 		s.mix(uint64(e.Term), uint64(e.Index))
 	}
 	a := &s.current
-	a.entry, a.time, a.term, a.next, a.size, a.results = uint64(e.Index), e.Time, uint64(e.Term), 0, len(e.Commands),
-		nil
+	a.entry = uint64(e.Index)
+	a.time = e.Time
+	a.term = uint64(e.Term)
+	a.next = 0
+	a.size = len(e.Commands)
+	a.results = nil
 	clear(a.effects.Changes)
 	a.effects = Effects{
 		Scheduled: a.effects.Scheduled[:0], Changes: a.effects.Changes[:0], Watched: a.effects.Watched[:0],

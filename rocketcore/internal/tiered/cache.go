@@ -214,7 +214,10 @@ func (c *Cache) start(parts ...part) []*entry {
 		c.loading, c.downloads = c.loading-int64(length), c.downloads-1
 		for i, e := range entries {
 			r := results[i]
-			e.value, e.cost, e.err, e.failedAt = r.value, r.cost+entryBytes, r.err, time.Now()
+			e.value = r.value
+			e.cost = r.cost + entryBytes
+			e.err = r.err
+			e.failedAt = time.Now()
 			e.element, c.cached = c.order.PushFront(e), c.cached+e.cost
 			if r.err != nil && e.waiters == nil { // a failed read-ahead concerns no reader
 				c.remove(e)

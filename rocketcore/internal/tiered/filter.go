@@ -82,9 +82,13 @@ func (p pairs) appendTo(out []byte, object string) []byte {
 	if len(p) == 0 {
 		return out
 	}
-	start, size, fill := len(out), max(len(p)*bytesPerPair, 16)+4, byte(0)
+	start := len(out)
+	size := max(len(p)*bytesPerPair, 16) + 4
+	fill := byte(0)
 	if len(p) > maxPairs {
-		p, size, fill = nil, 8, 0xff
+		p = nil
+		size = 8
+		fill = 0xff
 	} else if size > pageBytes {
 		size = (size + pageBytes - 1) / pageBytes * pageBytes
 	}

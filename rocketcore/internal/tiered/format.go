@@ -171,15 +171,24 @@ func (b *Batch) appendTo(out []byte) []byte {
 }
 
 func (b *Batch) read(r *fields.Reader) {
-	b.Base, b.Position, b.Time = message.Offset(r.I64()), message.Position(r.I64()), r.I64()
-	b.Count, b.Size, b.Tag = int(r.U32()), int(r.U32()), int32(r.U32())
-	flags, attributes, batch := r.U32(), int(r.U32()), int(r.U32())
-	b.HasTag, b.Aborted, b.Prepared = flags&hasTag != 0, flags&isAborted != 0, flags&isPrepared != 0
+	b.Base = message.Offset(r.I64())
+	b.Position = message.Position(r.I64())
+	b.Time = r.I64()
+	b.Count = int(r.U32())
+	b.Size = int(r.U32())
+	b.Tag = int32(r.U32())
+	flags := r.U32()
+	attributes := int(r.U32())
+	batch := int(r.U32())
+	b.HasTag = flags&hasTag != 0
+	b.Aborted = flags&isAborted != 0
+	b.Prepared = flags&isPrepared != 0
 	if b.Aborted {
 		b.Transaction = message.Offset(r.I64())
 	}
 	if flags&isDelayed != 0 {
-		b.Origin, b.Due = message.Position(r.I64()), r.I64()
+		b.Origin = message.Position(r.I64())
+		b.Due = r.I64()
 	}
 	if b.Prepared {
 		b.Origin = message.Position(r.I64())

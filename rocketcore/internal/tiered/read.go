@@ -22,7 +22,10 @@ func tablePart(r *Range) part {
 		at, ordinal := r.At, uint32(0)
 		for i := range blocks {
 			b := &blocks[i]
-			b.At, b.Ordinal, at, ordinal = at, ordinal, at+int64(b.Bytes), ordinal+b.Span
+			b.At = at
+			b.Ordinal = ordinal
+			at = at + int64(b.Bytes)
+			ordinal = ordinal + b.Span
 		}
 		return blocks, int64(len(data) + len(blocks)*int(unsafe.Sizeof(Block{}))), ok
 	}}
@@ -33,7 +36,9 @@ func blockPart(r *Range, k *Block) part {
 		if crc32c.Sum(data) != k.CRC || int(k.Batches) > len(data) {
 			return nil, 0, false
 		}
-		batches, in, ordinal := make([]Batch, k.Batches), fields.Reader{Rest: data}, k.Ordinal
+		batches := make([]Batch, k.Batches)
+		in := fields.Reader{Rest: data}
+		ordinal := k.Ordinal
 		for i := range batches {
 			batches[i].read(&in)
 			batches[i].Ordinal, ordinal = ordinal, ordinal+uint32(batches[i].Count)

@@ -56,7 +56,9 @@ func (w *Writer) Begin(q message.Queue, from message.Offset, term uint64) {
 		From: from, Term: term, MaxTime: math.MinInt64, Lowest: math.MaxInt64, Object: w.name,
 		Slot: uint32(len(w.ranges)), At: int64(len(w.data)),
 	}}
-	w.blocks, w.block, w.keys = w.blocks[:0], Block{}, w.keys[:0]
+	w.blocks = w.blocks[:0]
+	w.block = Block{}
+	w.keys = w.keys[:0]
 }
 
 // Fits reports whether a batch of count offsets, stored in a term, can continue the open range.
@@ -77,8 +79,12 @@ func (w *Writer) Add(b *Batch, keyless bool) {
 		w.now.FirstTime = b.Time
 	}
 	w.data = b.appendTo(w.data)
-	k.End, k.Beyond, k.LastTime = b.End(), b.Position+message.Position(b.Count), b.Time
-	k.MaxTime, k.Batches, k.Span = max(k.MaxTime, b.MaxTime()), k.Batches+1, k.Span+uint32(b.Count)
+	k.End = b.End()
+	k.Beyond = b.Position + message.Position(b.Count)
+	k.LastTime = b.Time
+	k.MaxTime = max(k.MaxTime, b.MaxTime())
+	k.Batches = k.Batches + 1
+	k.Span = k.Span + uint32(b.Count)
 	w.now.Span += uint32(b.Count)
 	if !w.mixed && (!b.HasTag || !slices.Contains(k.Tags, b.Tag)) {
 		k.Tags = append(k.Tags, b.Tag)
@@ -109,7 +115,10 @@ func (w *Writer) endBlock() {
 	if w.mixed {
 		k.Tags = nil
 	}
-	r.LastTime, r.MaxTime, r.Lowest, r.Beyond = k.LastTime, max(r.MaxTime, k.MaxTime), min(r.Lowest, k.Lowest), k.Beyond
+	r.LastTime = k.LastTime
+	r.MaxTime = max(r.MaxTime, k.MaxTime)
+	r.Lowest = min(r.Lowest, k.Lowest)
+	r.Beyond = k.Beyond
 	w.blocks, w.block = append(w.blocks, *k), Block{}
 }
 
@@ -117,7 +126,10 @@ func (w *Writer) endBlock() {
 func (w *Writer) End(to message.Offset, before, bytes int64) {
 	w.endBlock()
 	r, table := &w.now, len(w.data)
-	r.To, r.Before, r.Bytes, r.DataBytes = to, before, bytes, uint32(table-int(r.At))
+	r.To = to
+	r.Before = before
+	r.Bytes = bytes
+	r.DataBytes = uint32(table - int(r.At))
 	for i := range w.blocks {
 		w.data = fields.Encode(w.data, w.blocks[i].fields)
 	}

@@ -65,7 +65,9 @@ func (p *parser) advance() {
 	if p.err != nil {
 		return
 	}
-	at, rest, before := p.rest, p.text[p.rest:], p.token.kind
+	at := p.rest
+	rest := p.text[p.rest:]
+	before := p.token.kind
 	p.token = token{kind: tokenEnd, at: at}
 	if rest == "" {
 		return

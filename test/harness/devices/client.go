@@ -99,7 +99,9 @@ func (c *client) connect(ctx context.Context, silence time.Duration) (progressed
 	}()
 	connect := &mqtt.Connect{Version: c.version, ClientID: c.id, KeepAlive: 600}
 	connect.Properties.SessionExpiry = new(uint32(24 * 3600))
-	accepted, pinged, heard := false, false, time.Now()
+	accepted := false
+	pinged := false
+	heard := time.Now()
 	ticker := time.NewTicker(c.workload.Pause)
 	defer ticker.Stop()
 	for err = c.write(conn, []mqtt.Packet{connect}, silence); err == nil; {
@@ -114,7 +116,10 @@ func (c *client) connect(ctx context.Context, silence time.Duration) (progressed
 				}
 				return progressed, readErr
 			}
-			progressed, accepted, pinged, heard = accepted, true, false, time.Now()
+			progressed = accepted
+			accepted = true
+			pinged = false
+			heard = time.Now()
 			out, err = c.handle(p)
 		case <-ticker.C:
 			if time.Since(heard) > silence {

@@ -79,7 +79,9 @@ func Start(ctx context.Context, config Config) *Workload {
 		clients = append(clients, &client{id: fmt.Sprint("member-", group), qos: 1, filter: sharedFilter})
 	}
 	for number, c := range clients {
-		c.workload, c.inbound, c.dial = w, map[uint16]bool{}, w.Dialer(number)
+		c.workload = w
+		c.inbound = map[uint16]bool{}
+		c.dial = w.Dialer(number)
 		c.version = []mqtt.Version{mqtt.V311, mqtt.V5}[number%2]
 		if c.filter != "" {
 			w.unsubscribed[c.id] = true

@@ -70,7 +70,9 @@ func (t *Tally) Again() int {
 func (t *Tally) Await(ctx context.Context, records int) error {
 	for {
 		t.mu.Lock()
-		came, failed, change := len(t.times), t.failed, t.change
+		came := len(t.times)
+		failed := t.failed
+		change := t.change
 		t.mu.Unlock()
 		if failed != nil || came >= records {
 			return failed

@@ -201,7 +201,8 @@ func (t *transactions) commits(client name, e *Event) error {
 	if !any {
 		return fmt.Errorf("%s has begun no transaction", e.Client)
 	}
-	group, queue := t.groups.of(e.Group), t.queue(e.Queue)
+	group := t.groups.of(e.Group)
+	queue := t.queue(e.Queue)
 	p := position{i, group, queue, e.Offset, t.offsetsOf(group, queue).acked}
 	t.all[i].offsets = append(t.all[i].offsets, p)
 	t.joint[triple{client, group, queue}] = p
@@ -211,7 +212,8 @@ func (t *transactions) commits(client name, e *Event) error {
 // fetchedOffset handles the fetched offset of a client's own group. The client fetches it after the cluster has
 // completed its abandoned transaction, so the offset reveals the outcome.
 func (t *transactions) fetchedOffset(client name, e *Event) {
-	group, queue := t.groups.of(e.Group), t.queue(e.Queue)
+	group := t.groups.of(e.Group)
+	queue := t.queue(e.Queue)
 	t.committed(client, group, queue, e)
 	p, any := t.joint[triple{client, group, queue}]
 	if !any {
@@ -251,7 +253,9 @@ func (t *transactions) log(queue name) *txnLog {
 
 // read handles a record received by a read_committed consumer.
 func (t *transactions) read(client, queue name, e *Event) {
-	audit, log, session := e.Op == Found, t.log(queue), pair{client, queue}
+	audit := e.Op == Found
+	log := t.log(queue)
+	session := pair{client, queue}
 	if next, any := t.next[session]; any && e.Offset < next {
 		t.report.addViolation(ruleBack, e.Time, "%s read %v at %d, and had come to %d before", e.Client, e.Queue,
 			e.Offset, next)

@@ -65,7 +65,8 @@ func (w *Workload) drain(ctx context.Context) error {
 				err = ends.Error()
 			}
 			if err == nil {
-				got, there := g.total(), total(ends)
+				got := g.total()
+				there := total(ends)
 				if got >= there {
 					break
 				}

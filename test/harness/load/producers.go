@@ -153,8 +153,9 @@ func (w *Workload) saramaConfig(client string) *sarama.Config {
 	config := sarama.NewConfig()
 	config.ClientID = w.name(client)
 	config.Version = sarama.V2_8_0_0
-	config.Net.DialTimeout, config.Net.ReadTimeout, config.Net.WriteTimeout = clientTimeout, 2*clientTimeout,
-		clientTimeout
+	config.Net.DialTimeout = clientTimeout
+	config.Net.ReadTimeout = 2 * clientTimeout
+	config.Net.WriteTimeout = clientTimeout
 	config.Metadata.Retry.Backoff = backoff
 	config.Metadata.Retry.Max = 500
 	return config

@@ -314,9 +314,15 @@ func (t *transactor) commitOffsets(ctx context.Context, c *kgo.Client, reached m
 		return err
 	}
 	add := kmsg.NewPtrAddOffsetsToTxnRequest()
-	add.TransactionalID, add.ProducerID, add.ProducerEpoch, add.Group = t.client, id, epoch, t.group
+	add.TransactionalID = t.client
+	add.ProducerID = id
+	add.ProducerEpoch = epoch
+	add.Group = t.group
 	commit := kmsg.NewPtrTxnOffsetCommitRequest()
-	commit.TransactionalID, commit.ProducerID, commit.ProducerEpoch, commit.Group = t.client, id, epoch, t.group
+	commit.TransactionalID = t.client
+	commit.ProducerID = id
+	commit.ProducerEpoch = epoch
+	commit.Group = t.group
 	commit.Topics = append(commit.Topics, topic)
 	return t.retry(ctx, func() error {
 		added, err := add.RequestWith(ctx, c)
@@ -369,7 +375,9 @@ type appends struct {
 // append sends the next record to a random queue.
 func (a *appends) append(ctx context.Context) {
 	a.sent++
-	record, p, log := history.Record{Producer: a.name, Number: a.sent}, rand.N(a.t.w.cfg.Partitions), a.t.w.log
+	record := history.Record{Producer: a.name, Number: a.sent}
+	p := rand.N(a.t.w.cfg.Partitions)
+	log := a.t.w.log
 	a.to[p] = true
 	log.Add(history.Event{Client: a.t.client, Op: history.Send, Record: record})
 	a.pending.Add(1)

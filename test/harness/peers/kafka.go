@@ -89,7 +89,9 @@ func startKafkas(
 	if wanted != 0 {
 		addresses[0] = fmt.Sprint("127.0.0.1:", wanted)
 	}
-	brokers, controllers, second := addresses[:count], addresses[count:2*count], addresses[2*count:]
+	brokers := addresses[:count]
+	controllers := addresses[count : 2*count]
+	second := addresses[2*count:]
 	var voters []string
 	for i, address := range controllers {
 		voters = append(voters, fmt.Sprintf("%d@%s:%s", i+1, address, kafkaID("dirs", i+1)))

@@ -43,7 +43,9 @@ func StartMinIO(ctx context.Context, binary, dir string) (*MinIO, error) {
 	defer func() { _ = log.Close() }() // the process has its own descriptor
 	m := &MinIO{Endpoint: "http://" + free[0]}
 	m.cmd = exec.CommandContext(ctx, binary, "server", "--quiet", "--address", free[0], filepath.Join(dir, "data"))
-	m.cmd.Stdout, m.cmd.Stderr, m.cmd.Env = log, log, []string{
+	m.cmd.Stdout = log
+	m.cmd.Stderr = log
+	m.cmd.Env = []string{
 		"HOME=" + dir, "PATH=" + os.Getenv("PATH"), "GOMEMLIMIT=1GiB", "MINIO_ROOT_USER=" + MinIOAccessKey,
 		"MINIO_ROOT_PASSWORD=" + MinIOSecretKey, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off",
 		"MINIO_CI_CD=on",

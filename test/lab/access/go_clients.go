@@ -81,14 +81,19 @@ func (b bearer) Token() (*sarama.AccessToken, error) {
 
 func (l *lab) sarama(_ context.Context, t attempt) (code int, err error) {
 	cfg := sarama.NewConfig()
-	cfg.Producer.Return.Successes, cfg.Producer.Retry.Max, cfg.Metadata.Retry.Max, cfg.Net.TLS.Enable = true, 0, 0,
-		t.tls()
+	cfg.Producer.Return.Successes = true
+	cfg.Producer.Retry.Max = 0
+	cfg.Metadata.Retry.Max = 0
+	cfg.Net.TLS.Enable = t.tls()
 	if cfg.Net.TLS.Config, err = l.tlsOf(t); err != nil {
 		return 0, err
 	}
 	if login := &cfg.Net.SASL; t.usesSASL() {
-		login.Enable, login.Mechanism, login.User, login.Password, login.TokenProvider = true,
-			sarama.SASLMechanism(t.mechanism), user, t.secret, bearer(t.secret)
+		login.Enable = true
+		login.Mechanism = sarama.SASLMechanism(t.mechanism)
+		login.User = user
+		login.Password = t.secret
+		login.TokenProvider = bearer(t.secret)
 		login.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient {
 			return &clients.SaramaSCRAM{Mechanism: t.mechanism}
 		}

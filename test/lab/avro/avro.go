@@ -119,7 +119,8 @@ func (t tally) compare(p pair, a answer) error {
 	if err != nil || older == nil || newer == nil {
 		return err
 	}
-	backward, forward := schema.Check(newer, older), schema.Check(older, newer)
+	backward := schema.Check(newer, older)
+	forward := schema.Check(older, newer)
 	if (len(backward) == 0) != a.Backward || (len(forward) == 0) != a.Forward {
 		return fmt.Errorf("backward: %v, in Java %t; forward: %v, in Java %t", backward, a.Backward, forward, a.Forward)
 	}

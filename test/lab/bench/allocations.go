@@ -84,7 +84,9 @@ var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench"))
 
 func produceFrame(topic *kmsg.FetchRequestTopic, size int) []byte {
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = 13, -1, 10_000
+	req.Version = 13
+	req.Acks = -1
+	req.TimeoutMillis = 10_000
 	t := kmsg.NewProduceRequestTopic()
 	t.TopicID = topic.TopicID
 	p := kmsg.NewProduceRequestTopicPartition()
@@ -96,7 +98,9 @@ func produceFrame(topic *kmsg.FetchRequestTopic, size int) []byte {
 
 func fetchFrame(topic *kmsg.FetchRequestTopic) []byte {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxBytes, req.SessionEpoch = 18, 1<<20, -1
+	req.Version = 18
+	req.MaxBytes = 1 << 20
+	req.SessionEpoch = -1
 	t := kmsg.NewFetchRequestTopic()
 	t.TopicID = topic.TopicID
 	p := kmsg.NewFetchRequestTopicPartition()

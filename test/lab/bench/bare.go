@@ -55,7 +55,9 @@ func (s settings) bareLimits() (string, error) {
 			return s.diskLoop(8 << 20)
 		}, fills: true},
 	} {
-		rates, tails, stalls := make([]float64, s.rounds), make([]float64, s.rounds), make([]float64, s.rounds)
+		rates := make([]float64, s.rounds)
+		tails := make([]float64, s.rounds)
+		stalls := make([]float64, s.rounds)
 		for i := range rates {
 			syscall.Sync()
 			if loop.fills {
@@ -67,7 +69,9 @@ func (s settings) bareLimits() (string, error) {
 			if err != nil && !errors.Is(err, errors.ErrUnsupported) { // unsupported loops report a rate of 0
 				return "", err
 			}
-			rates[i], tails[i], stalls[i] = p.mbPerSecond, p.p99.Seconds()*1000, 100*p.stalled
+			rates[i] = p.mbPerSecond
+			tails[i] = p.p99.Seconds() * 1000
+			stalls[i] = 100 * p.stalled
 		}
 		fmt.Fprintf(&b, "| %s | %.0f (%.0f to %.0f) | %.1f (%.1f to %.1f) | %.0f |\n", loop.name,
 			median(rates), slices.Min(rates), slices.Max(rates), median(tails), slices.Min(tails), slices.Max(tails),

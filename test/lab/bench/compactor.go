@@ -49,7 +49,11 @@ func (c *compaction) ours(ctx context.Context) (*compactor, error) {
 	v.start = func(ctx context.Context) error {
 		n, err := start(ctx, o)
 		if err == nil {
-			o, v.kafka, v.http, v.pids, v.stop = n.Again(), n.Kafka, n.HTTP, []int{n.PID()}, n.Stop
+			o = n.Again()
+			v.kafka = n.Kafka
+			v.http = n.HTTP
+			v.pids = []int{n.PID()}
+			v.stop = n.Stop
 		}
 		return err
 	}
@@ -100,7 +104,9 @@ func (c *compaction) kafka(ctx context.Context) (*compactor, error) {
 	v.start = func(ctx context.Context) error {
 		again, err := p.Again(ctx)
 		if err == nil {
-			p, v.pids, v.stop = again, []int{again.PID()}, again.Stop
+			p = again
+			v.pids = []int{again.PID()}
+			v.stop = again.Stop
 		}
 		return err
 	}

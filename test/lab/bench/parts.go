@@ -106,7 +106,10 @@ var (
 // raw returns a variant of a load that bypasses the client library's per-record work. It must follow the original load,
 // which fills the topic and warms up the servers.
 func raw(l load) load {
-	l.name, l.args, l.fill, l.warm = "raw: "+l.name, append(slices.Clone(l.args), "--raw"), nil, false
+	l.name = "raw: " + l.name
+	l.args = append(slices.Clone(l.args), "--raw")
+	l.fill = nil
+	l.warm = false
 	return l
 }
 

@@ -73,7 +73,9 @@ func (l *securedListener) use(ctx context.Context, v *server) (*server, error) {
 	if err != nil {
 		return nil, errors.Join(err, v.stop())
 	}
-	v.open, v.kafka, v.flags = v.kafka, l.address, l.flags
+	v.open = v.kafka
+	v.kafka = l.address
+	v.flags = l.flags
 	return v, nil
 }
 

@@ -173,7 +173,9 @@ func (v *server) measure(clients int, client func() (measured, error)) (measured
 	}
 	m := runs[0]
 	for _, other := range runs[1:] {
-		m.Records, m.Bytes, m.clientCPU = m.Records+other.Records, m.Bytes+other.Bytes, m.clientCPU+other.clientCPU
+		m.Records = m.Records + other.Records
+		m.Bytes = m.Bytes + other.Bytes
+		m.clientCPU = m.clientCPU + other.clientCPU
 		m.Seconds = max(m.Seconds, other.Seconds)
 		m.PerSecond = float64(m.Records) / m.Seconds
 	}
@@ -191,7 +193,9 @@ func (s settings) generate(ctx context.Context, v *server, args []string) (measu
 	var stdout, stderr bytes.Buffer
 	line := slices.Concat(v.clientBy, []string{cmp.Or(s.generator, s.binary)}, v.command(args))
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &stdout, &stderr, node.DieWithParent()
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	cmd.SysProcAttr = node.DieWithParent()
 	if err := cmd.Run(); err != nil {
 		return measured{}, fmt.Errorf("%s: %v: %w: %s", v.name, args, err, &stderr)
 	}

@@ -62,7 +62,9 @@ func (t *tool) run(ctx context.Context, s settings, v *server, topic string) (me
 	}
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &stdout, &stderr, node.DieWithParent()
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	cmd.SysProcAttr = node.DieWithParent()
 	if t.lines {
 		cmd.Stdin = recordLines()
 	}
@@ -71,7 +73,9 @@ func (t *tool) run(ctx context.Context, s settings, v *server, topic string) (me
 		return measured{}, fmt.Errorf("%s: %s: %w: %s", v.name, t.name, err, &stderr)
 	}
 	m := measured{clientCPU: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}
-	m.Description, m.Records, m.Seconds = t.name, toolRecords, time.Since(began).Seconds()
+	m.Description = t.name
+	m.Records = toolRecords
+	m.Seconds = time.Since(began).Seconds()
 	m.PerSecond = toolRecords / m.Seconds
 	if err := t.parse(stdout.String(), &m); err != nil {
 		return measured{}, fmt.Errorf("%s: %w: %s%s", v.name, err, &stdout, &stderr)

@@ -118,7 +118,10 @@ func Run(ctx context.Context, args []string) error {
 		return nil
 	}
 	tests := exec.CommandContext(ctx, "node_modules/.bin/playwright", append([]string{"test"}, flags.Args()...)...)
-	tests.Dir, tests.Env, tests.Stdout, tests.Stderr = "console/web", append(os.Environ(), env...), os.Stdout, os.Stderr
+	tests.Dir = "console/web"
+	tests.Env = append(os.Environ(), env...)
+	tests.Stdout = os.Stdout
+	tests.Stderr = os.Stderr
 	tests.Cancel = func() error { return tests.Process.Signal(os.Interrupt) } // so that it closes the browser
 	return tests.Run()
 }

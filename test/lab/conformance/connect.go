@@ -121,7 +121,9 @@ const connectLines = 1000
 // connectFiles copies a file through a topic with the file connectors. The worker is killed midway, and the restarted
 // worker must recover the connectors and their offsets.
 func connectFiles(s *stage) {
-	topic, in, out := s.own("lines"), filepath.Join(s.dir, "in.txt"), filepath.Join(s.dir, "out.txt")
+	topic := s.own("lines")
+	in := filepath.Join(s.dir, "in.txt")
+	out := filepath.Join(s.dir, "out.txt")
 	var lines strings.Builder
 	write := func(from, to int) {
 		for i := from; i < to; i++ {

@@ -128,7 +128,8 @@ func (s *stage) remotingClient() *client.Client {
 // rocketSetUp creates the scenario's topic and group on every broker. See grpcCase for messageType and settings.
 func (s *stage) rocketSetUp(messageType, settings string) (topic, group string) {
 	const queues = 4
-	topic, group = s.rocketName("topic"), s.rocketName("group")
+	topic = s.rocketName("topic")
+	group = s.rocketName("group")
 	if settings != "" {
 		settings = "," + settings
 	}

@@ -189,7 +189,8 @@ func (g *grpcGo) filter(wanted *rmq.FilterExpression, count int) {
 }
 
 func (g *grpcGo) returns() {
-	p, c := g.producer(), g.consumer(rmq.SUB_ALL)
+	p := g.producer()
+	c := g.consumer(rmq.SUB_ALL)
 	g.send(p, g.message("needs longer"))
 	longer := g.receive(c, shortInvisible)[0]
 	g.check(c.ChangeInvisibleDuration(longer, longInvisible), "extend the invisible time")
@@ -202,7 +203,8 @@ func (g *grpcGo) returns() {
 }
 
 func (g *grpcGo) fifo() {
-	await, p := g.pushed(func(*rmq.MessageView) bool { return false }), g.producer()
+	await := g.pushed(func(*rmq.MessageView) bool { return false })
+	p := g.producer()
 	for i := range 10 {
 		for _, group := range []string{"a", "b", "c"} {
 			m := g.message(fmt.Sprint(i))
@@ -220,7 +222,9 @@ func (g *grpcGo) fifo() {
 }
 
 func (g *grpcGo) delay() {
-	p, c, m := g.producer(), g.consumer(rmq.SUB_ALL), g.message("later")
+	p := g.producer()
+	c := g.consumer(rmq.SUB_ALL)
+	m := g.message("later")
 	due := time.Now().Add(4 * time.Second)
 	m.SetDelayTimestamp(due)
 	g.send(p, m)
@@ -269,11 +273,12 @@ func (g *grpcGo) push() {
 func (g *grpcGo) jobs() {
 	const jobTime = 8 * time.Second
 	bodies, done := []string{"a", "b", "c"}, make(chan struct{}, 100)
-	await, p := g.pushed(func(*rmq.MessageView) bool {
+	await := g.pushed(func(*rmq.MessageView) bool {
 		time.Sleep(jobTime)
 		done <- struct{}{}
 		return false
-	}), g.producer()
+	})
+	p := g.producer()
 	for _, body := range bodies {
 		g.send(p, g.message(body))
 	}

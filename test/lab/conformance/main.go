@@ -128,8 +128,11 @@ func runOnNodes(ctx context.Context, r *runner, o options, chosen func() []scena
 	for _, n := range nodes {
 		fmt.Printf("node up in %d ms   kafka %s\n", n.Ready.Milliseconds(), n.Kafka)
 	}
-	r.kafka, r.nameServer, r.grpc, r.nodes, r.binary = nodes[0].Kafka, nodes[0].NameServer, nodes[0].GRPC, o.nodes,
-		o.binary
+	r.kafka = nodes[0].Kafka
+	r.nameServer = nodes[0].NameServer
+	r.grpc = nodes[0].GRPC
+	r.nodes = o.nodes
+	r.binary = o.binary
 	if o.nginx {
 		var addresses []string
 		for _, n := range nodes {
@@ -202,7 +205,9 @@ func runOnRocketMQ(ctx context.Context, r *runner, o options) error {
 		return errors.Join(err, rocketmq.Stop())
 	}
 	fmt.Printf("its proxy up   %s\n", proxy.Address)
-	r.nameServer, r.grpc, r.original = rocketmq.NameServer.Address, proxy.Address, true
+	r.nameServer = rocketmq.NameServer.Address
+	r.grpc = proxy.Address
+	r.original = true
 	return errors.Join(r.run(ctx, r.selected(o.only)), proxy.Stop(), rocketmq.Stop())
 }
 

@@ -105,7 +105,8 @@ func mqadminBrokers(s *stage) {
 
 // mqadminGroups creates a group, consumes part of a topic with it, and inspects the group.
 func mqadminGroups(s *stage) {
-	topic, group := s.rocketName("topic"), s.rocketName("group")
+	topic := s.rocketName("topic")
+	group := s.rocketName("group")
 	s.mqadmin("updateTopic", "-c", s.runner.cluster(), "-t", topic, "-r", "1", "-w", "1")
 	s.contains("a new group", s.mqadmin("updateSubGroup", "-c", s.runner.cluster(), "-g", group, "-r", "3"), "success",
 		group)
@@ -133,7 +134,8 @@ func mqadminGroups(s *stage) {
 
 // mqadminKafkaGroups inspects a group that only Kafka clients have used.
 func mqadminKafkaGroups(s *stage) {
-	topic, group := s.newTopic("topic", samplePartitions), s.rocketName("group")
+	topic := s.newTopic("topic", samplePartitions)
+	group := s.rocketName("group")
 	writeFranz(s, samples(topic, "none", sampleCount))
 	offsets := make(kadm.Offsets)
 	for p := range int32(samplePartitions) {

@@ -189,7 +189,10 @@ func (d *mqttDriver) properties() {
 	d.open("properties")
 	d.subscribe("properties", d.mqttName("request"), 1)
 	m := d.mqttMessage("request", "{}", 1)
-	m.User, m.ContentType, m.ResponseTopic, m.Correlation = userProperties, "application/json", d.mqttName("reply"), "42"
+	m.User = userProperties
+	m.ContentType = "application/json"
+	m.ResponseTopic = d.mqttName("reply")
+	m.Correlation = "42"
 	d.publish("publisher", m, m) // the second may use topic aliases
 	d.receives("messages with properties", "properties", m, m)
 }
@@ -201,7 +204,10 @@ func (d *mqttDriver) crossing() {
 	var want [][2]string
 	m := d.mqttMessage("from-mqtt", "21,5 °C", 2)
 	if d.version == mqtt.V5 {
-		m.User, m.ContentType, m.ResponseTopic, m.Correlation = userProperties, "text/plain", d.mqttName("reply"), "42"
+		m.User = userProperties
+		m.ContentType = "text/plain"
+		m.ResponseTopic = d.mqttName("reply")
+		m.Correlation = "42"
 		want = userProperties
 	}
 	d.publish("publisher", m)

@@ -176,7 +176,10 @@ func (d *mqttDriver) tryConnect(r mqttRequest) mqttReply {
 	host, port, err := net.SplitHostPort(address)
 	number, invalid := strconv.Atoi(port)
 	d.check(cmp.Or(err, invalid), "the MQTT address %q", address)
-	r.Op, r.Host, r.Port, r.WebSocket = "connect", host, number, d.library.webSocket
+	r.Op = "connect"
+	r.Host = host
+	r.Port = number
+	r.WebSocket = d.library.webSocket
 	return d.try(r)
 }
 

@@ -49,7 +49,9 @@ func kcatPermissions(s *stage) {
 
 // javaPermissions runs the same check with the Java client, and also consumes as a group member.
 func javaPermissions(s *stage) {
-	topic, group, secured := s.closed("topic"), s.own("group"), s.runner.secured
+	topic := s.closed("topic")
+	group := s.own("group")
+	secured := s.runner.secured
 	config := s.file("client.properties",
 		javaTimeout+"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+secured.authority+
 			"\nssl.keystore.type=PEM\nssl.keystore.location="+secured.own+"\n")

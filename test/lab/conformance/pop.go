@@ -14,7 +14,8 @@ import (
 
 // setPop switches a group to POP.
 func (s *stage) setPop(topic, group string) {
-	c, set := s.remotingClient(), remoting.NewRequest(remoting.SetMessageRequestMode)
+	c := s.remotingClient()
+	set := remoting.NewRequest(remoting.SetMessageRequestMode)
 	set.Body = remoting.EncodeBody(remoting.RequestMode{Group: group, Topic: topic, Mode: remoting.ModePop})
 	brokers, err := c.Brokers(s.ctx)
 	s.check(err, "list the brokers")
@@ -67,7 +68,8 @@ func popDeadLetter(s *stage) {
 // one is delivered to the next, and the delivery count is shared. The Java consumer runs last because it prefetches and
 // would receive its own released message.
 func rocketSharesWithKafka(s *stage) {
-	topic, group := s.newTopic("topic", 1), s.rocketName("group")
+	topic := s.newTopic("topic", 1)
+	group := s.rocketName("group")
 	s.produceValues(topic, "for all")
 	g := s.grpcGo(topic, group)
 	c := g.consumer(rmq.SUB_ALL)

@@ -11,7 +11,8 @@ import (
 // quixCount counts records per key with Quix Streams. The second run has no local state and restores it from the
 // changelog.
 func quixCount(s *stage) {
-	topic, group := s.newTopic("words", 1), s.own("group")
+	topic := s.newTopic("words", 1)
+	group := s.own("group")
 	for run, step := range []struct {
 		words  string
 		counts findings

@@ -16,7 +16,8 @@ func (w *throttleHook) OnBrokerThrottle(_ kgo.BrokerMetadata, wait time.Duration
 
 // quotasTool sets a produce quota for a client id with kafka-configs, then removes it.
 func quotasTool(s *stage) {
-	topic, id := s.newTopic("topic", 1), s.own("client")
+	topic := s.newTopic("topic", 1)
+	id := s.own("client")
 	entity := []string{"--entity-type", "clients", "--entity-name", id}
 	configs := func(args ...string) string {
 		return s.mustTool("kafka.admin.ConfigCommand", append(entity, args...)...)

@@ -122,7 +122,8 @@ func (s *stage) sameRecords(description string, got, want []record) {
 		})
 		return sorted
 	}
-	g, w := byPlace(got), byPlace(want)
+	g := byPlace(got)
+	w := byPlace(want)
 	for i := range w {
 		if g[i].String() != w[i].String() {
 			s.fatal("%s: expected the record\n%s\ngot\n%s", description, clip(w[i].String()), clip(g[i].String()))

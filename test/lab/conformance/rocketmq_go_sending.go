@@ -120,7 +120,8 @@ func inOrder(messages []*primitive.MessageExt) bool {
 
 // request sends one request that gets a reply and one that times out.
 func (g *rocketGo) request() {
-	requester, responder := g.producer("asking"), g.producer("answering")
+	requester := g.producer("asking")
+	responder := g.producer("answering")
 	g.send(requester, g.message("first")) // creates the topic
 	g.consumer(g.group, g.topic,
 		func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {

@@ -3,7 +3,8 @@ package conformance
 // rocketSpring runs one Spring Boot application with listeners for all messages, for a tag and for an SQL92 expression,
 // and one that replies to the application's own requests.
 func rocketSpring(s *stage) {
-	orders, questions := s.rocketName("orders"), s.rocketName("questions")
+	orders := s.rocketName("orders")
+	questions := s.rocketName("questions")
 	s.newRocketTopics(orders, questions) // a listener takes 30 s to discover a topic created after it starts
 	r := s.must("", "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Duser.home="+s.dir,
 		"-Dcom.rocketmq.remoting.client.connect.timeout=60000",

@@ -67,7 +67,8 @@ func (s *stage) awaitShareLag(group, topic string, lags ...int64) {
 
 // javaShare checks that one member receives each record of three partitions exactly once.
 func javaShare(s *stage) {
-	topic, group := s.newTopic("topic", samplePartitions), s.own("group")
+	topic := s.newTopic("topic", samplePartitions)
+	group := s.own("group")
 	records := samples(topic, "zstd", sampleCount)
 	written := writeFranz(s, records)
 	s.shareFromStart(group)
@@ -87,7 +88,8 @@ func (s *stage) produceValues(topic string, values ...string) {
 
 // javaShareExplicit uses every acknowledgement type.
 func javaShareExplicit(s *stage) {
-	topic, group := s.newTopic("topic", 1), s.own("group")
+	topic := s.newTopic("topic", 1)
+	group := s.own("group")
 	s.produceValues(topic, "a", "release", "b", "reject", "renew", "c")
 	s.shareFromStart(group)
 	s.expect(s.found(s.java("", "share-explicit", topic, group, "6")),
@@ -100,7 +102,8 @@ func javaShareExplicit(s *stage) {
 
 // franzShare runs two members on one partition. A released record is redelivered to either member.
 func franzShare(s *stage) {
-	topic, group := s.newTopic("topic", 1), s.own("group")
+	topic := s.newTopic("topic", 1)
+	group := s.own("group")
 	var values []string
 	for i := range 200 {
 		values = append(values, fmt.Sprintf("v%03d", i))
@@ -164,7 +167,8 @@ func franzShare(s *stage) {
 
 // consoleShare consumes with the console share consumer.
 func consoleShare(s *stage) {
-	topic, group := s.newTopic("topic", 1), s.own("group")
+	topic := s.newTopic("topic", 1)
+	group := s.own("group")
 	s.produceValues(topic, "one", "two", "three")
 	s.shareFromStart(group)
 	out := s.mustTool("consumer.ConsoleShareConsumer", "--topic", topic, "--group", group, "--max-messages", "3",
@@ -177,7 +181,8 @@ const shareTool = "consumer.group.ShareGroupCommand"
 
 // shareGroupsTool describes a share group with and without a member, resets its offsets, and deletes it.
 func shareGroupsTool(s *stage) {
-	topic, group := s.newTopic("topic", 1), s.own("group")
+	topic := s.newTopic("topic", 1)
+	group := s.own("group")
 	s.produceValues(topic, "one", "two", "three")
 	s.shareFromStart(group)
 	member := s.franz(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))
@@ -229,7 +234,8 @@ func (s *stage) nextShared(member *kgo.Client) *kgo.Record {
 
 // franzShareLimit renews and releases a record until it reaches the group's delivery limit.
 func franzShareLimit(s *stage) {
-	topic, group := s.newTopic("topic", 1), s.own("group")
+	topic := s.newTopic("topic", 1)
+	group := s.own("group")
 	s.shareFromStart(group)
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.delivery.count.limit", "3")
 	s.produceValues(topic, "bad")
@@ -249,7 +255,8 @@ func franzShareLimit(s *stage) {
 // shareLapses stalls a member that holds a record. The Java consumer receives the record after the acquisition lock
 // expires.
 func shareLapses(s *stage) {
-	topic, group := s.newTopic("topic", 1), s.own("group")
+	topic := s.newTopic("topic", 1)
+	group := s.own("group")
 	s.shareFromStart(group)
 	s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.record.lock.duration.ms", "15000")
 	s.produceValues(topic, "lapses")
@@ -264,7 +271,8 @@ func shareLapses(s *stage) {
 
 // shareLostMember disconnects a member while it holds a record.
 func shareLostMember(s *stage) {
-	topic, group := s.newTopic("topic", 1), s.own("group")
+	topic := s.newTopic("topic", 1)
+	group := s.own("group")
 	s.shareFromStart(group)
 	s.produceValues(topic, "left behind")
 	lost := s.shareSession(group, topic)
@@ -285,7 +293,8 @@ func (s *stage) inTransaction(topic, value string, end kgo.TransactionEndTry) {
 // shareTransactions tests a read_committed share group. first returns the first value that a member receives.
 func shareTransactions(first func(s *stage, topic, group string) string) func(*stage) {
 	return func(s *stage) {
-		topic, group := s.newTopic("topic", 1), s.own("group")
+		topic := s.newTopic("topic", 1)
+		group := s.own("group")
 		s.shareFromStart(group)
 		s.configure(kmsg.ConfigResourceTypeGroupConfig, group, "share.isolation.level", "read_committed")
 		s.inTransaction(topic, "aborted", kgo.TryAbort)
@@ -306,7 +315,9 @@ func firstByFranz(s *stage, topic, group string) string {
 // dead-letter topic (KIP-1191, in Apache Kafka since 4.4).
 func shareDeadLetters(s *stage) {
 	// a partition for each shard
-	topic, named, group := s.newTopic("topic", 1), s.newTopic("named", int32(s.runner.nodes)), s.own("group")
+	topic := s.newTopic("topic", 1)
+	named := s.newTopic("named", int32(s.runner.nodes))
+	group := s.own("group")
 	s.shareFromStart(group)
 	s.inTransaction(topic, "first", kgo.TryAbort)
 	first := s.shareSession(group, topic)

@@ -94,7 +94,8 @@ func runSigned(ctx context.Context, r *runner, o options) error {
 
 // signed sends before and after the user is authorized, then consumes. Package access tests invalid passwords.
 func (s *stage) signed(c rocketClient) {
-	topic, user := s.rocketName("topic"), strings.ReplaceAll(s.rocketName("user"), "-", "")
+	topic := s.rocketName("topic")
+	user := strings.ReplaceAll(s.rocketName("user"), "-", "")
 	s.mqadmin("updateTopic", "-c", s.runner.cluster(), "-t", topic, "-r", "1", "-w", "1")
 	s.mqadmin("createUser", "-c", s.runner.cluster(), "-u", user, "-p", "12345678")
 	allow := func(resource, actions string) {

@@ -115,7 +115,9 @@ func (r result) all() string { return r.stdout + r.stderr }
 func (s *stage) run(stdin, program string, args ...string) result {
 	cmd := exec.CommandContext(s.ctx, program, args...)
 	var stdout, stderr bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &stdout, &stderr
+	cmd.Stdin = strings.NewReader(stdin)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	err := cmd.Run()
 	r := result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 	shown := strings.ReplaceAll(strings.Join(args, " "), s.runner.installed.Dir, "…")

@@ -83,7 +83,8 @@ func consumerGroupsMembers(s *stage) {
 			kgo.DisableAutoCommit(),
 			kgo.Balancers(kgo.RangeBalancer()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	}
-	one, two := member("one"), member("two")
+	one := member("one")
+	two := member("two")
 	stop := s.pollInBackground(one, two)
 	s.until("both members have partitions", func() bool {
 		described, err := s.admin().DescribeGroups(s.ctx, group)

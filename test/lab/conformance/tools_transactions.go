@@ -31,7 +31,8 @@ func leaveTransactions(s *stage, address, topic string, timeout time.Duration, i
 
 // transactionsTool inspects an abandoned transaction with kafka-transactions.
 func transactionsTool(s *stage) {
-	topic, id := s.newTopic("orders", 2), s.own("payments")
+	topic := s.newTopic("orders", 2)
+	id := s.own("payments")
 	leaveTransactions(s, s.runner.kafka, topic, 10*time.Minute, id)
 	s.matches("the list", s.mustTool(transactionsCommand, "list"), `^`+id+`\s+\d+\s+\d+\s+Ongoing`)
 	s.matches("the description", s.mustTool(transactionsCommand, "describe", "--transactional-id", id),

@@ -38,7 +38,9 @@ func transactionScenarios() []scenario {
 // fenced and the timed-out producer.
 func copiesInTransactions(copies copier, fenced, late string) func(*stage) {
 	return func(s *stage) {
-		from, to, group := s.newTopic("from", 1), s.newTopic("to", 2), s.own("group")
+		from := s.newTopic("from", 1)
+		to := s.newTopic("to", 2)
+		group := s.own("group")
 		var records []*kgo.Record
 		for i := range 4 {
 			records = append(records, &kgo.Record{Topic: from, Value: fmt.Append(nil, i)})
@@ -135,8 +137,9 @@ func franzError(err error) string {
 func copySarama(s *stage, from, to, group string) findings {
 	open := func(id string, timeout time.Duration) sarama.SyncProducer {
 		config := saramaConfig()
-		config.Producer.RequiredAcks, config.Producer.Idempotent, config.Net.MaxOpenRequests = sarama.WaitForAll, true,
-			1
+		config.Producer.RequiredAcks = sarama.WaitForAll
+		config.Producer.Idempotent = true
+		config.Net.MaxOpenRequests = 1
 		config.Producer.Partitioner, config.Producer.Return.Successes = sarama.NewManualPartitioner, true
 		config.Producer.Transaction.ID, config.Producer.Transaction.Timeout = id, timeout
 		producer, err := sarama.NewSyncProducer([]string{s.runner.kafka}, config)

@@ -48,7 +48,8 @@ const flinkRecords = 1500
 // flinkExactlyOnce copies a topic with Flink. The job fails once during a transaction and resumes from its last
 // checkpoint.
 func flinkExactlyOnce(s *stage) {
-	from, to := s.newTopic("from", 1), s.newTopic("to", 1)
+	from := s.newTopic("from", 1)
+	to := s.newTopic("to", 1)
 	records := make([]*kgo.Record, flinkRecords)
 	for i := range records {
 		records[i] = &kgo.Record{Topic: from, Value: fmt.Append(nil, i)}

@@ -32,7 +32,9 @@ const (
 func (b *broker) prepare(ctx context.Context) error {
 	b.versions, b.topics = map[int16]versionRange{}, map[string][16]byte{}
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "differential", "1"
+	req.Version = 3
+	req.ClientSoftwareName = "differential"
+	req.ClientSoftwareVersion = "1"
 	resp, err := b.request(ctx, req)
 	if err != nil {
 		return err

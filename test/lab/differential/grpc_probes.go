@@ -180,7 +180,10 @@ func fieldProbes() (list []grpcProbe) {
 	})
 	add("no born time", func(_ *v2.Message, p *properties) { p.BornTimestamp = nil })
 	add("fields of received messages", func(_ *v2.Message, p *properties) {
-		p.QueueId, p.QueueOffset, p.DeliveryAttempt, p.ReceiptHandle = 7, new(int64(7)), new(int32(7)), new("x")
+		p.QueueId = 7
+		p.QueueOffset = new(int64(7))
+		p.DeliveryAttempt = new(int32(7))
+		p.ReceiptHandle = new("x")
 		p.StoreHost, p.DeadLetterQueue = "x", &v2.DeadLetterQueue{Topic: "x", MessageId: "x"}
 	})
 	add("negative priority", func(_ *v2.Message, p *properties) { setPriority(p, -1) })
@@ -287,7 +290,8 @@ func producerProbes() []grpcProbe {
 		{name: "transaction: no id", run: func(s *grpcSession) { s.endTransaction("m", "", commit) }},
 		{name: "transaction: unknown id", run: func(s *grpcSession) { s.endTransaction("m", "x", commit) }},
 		{name: "transaction: check", messageType: "TRANSACTION", run: func(s *grpcSession) {
-			stream, m := s.startProducer(s.topic), s.message()
+			stream := s.startProducer(s.topic)
+			m := s.message()
 			m.SystemProperties.MessageType = v2.MessageType_TRANSACTION
 			m.SystemProperties.BornTimestamp = recently // Apache RocketMQ skips a message older than its retention
 			if stream == nil || s.send(m) == nil {

@@ -117,7 +117,9 @@ func describeProbes() []probe {
 		return probe{name, func(*broker, int16) kmsg.Request {
 			req := kmsg.NewPtrDescribeConfigsRequest()
 			r := kmsg.NewDescribeConfigsRequestResource()
-			r.ResourceType, r.ResourceName, r.ConfigNames = kind, resource, keys
+			r.ResourceType = kind
+			r.ResourceName = resource
+			r.ConfigNames = keys
 			req.Resources, req.IncludeSynonyms = append(req.Resources, r), true
 			return req
 		}, 0}

@@ -17,7 +17,9 @@ func createProbes() []probe {
 			req := kmsg.NewPtrCreateTopicsRequest()
 			req.TimeoutMillis = 5000
 			t := kmsg.NewCreateTopicsRequestTopic()
-			t.Topic, t.NumPartitions, t.ReplicationFactor = versioned("d-new", version), 2, 1
+			t.Topic = versioned("d-new", version)
+			t.NumPartitions = 2
+			t.ReplicationFactor = 1
 			change(req, &t)
 			req.Topics = append(req.Topics, t)
 			return req

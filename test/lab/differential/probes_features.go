@@ -10,10 +10,13 @@ func featureProbes() []probe {
 	}
 	v := kmsg.StringPtr
 	creation := kmsg.NewCreateACLsRequestCreation()
-	creation.ResourceType, creation.ResourceName, creation.ResourcePatternType = kmsg.ACLResourceTypeTopic, orders,
-		kmsg.ACLResourcePatternTypeLiteral
-	creation.Principal, creation.Host, creation.Operation, creation.PermissionType = "User:alice", "*",
-		kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
+	creation.ResourceType = kmsg.ACLResourceTypeTopic
+	creation.ResourceName = orders
+	creation.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
+	creation.Principal = "User:alice"
+	creation.Host = "*"
+	creation.Operation = kmsg.ACLOperationRead
+	creation.PermissionType = kmsg.ACLPermissionTypeAllow
 	filter := kmsg.NewDeleteACLsRequestFilter()
 	filter.ResourceType, filter.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	filter.Operation, filter.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny

@@ -36,8 +36,11 @@ func memberProbes() []probe {
 	join := func(name string, min int16, change func(*kmsg.JoinGroupRequest)) probe {
 		return probe{name, func(_ *broker, version int16) kmsg.Request {
 			req := kmsg.NewPtrJoinGroupRequest()
-			req.Group, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, req.ProtocolType = versioned("d-join",
-				version), 10000, 10000, "consumer"
+			req.Group = versioned("d-join",
+				version)
+			req.SessionTimeoutMillis = 10000
+			req.RebalanceTimeoutMillis = 10000
+			req.ProtocolType = "consumer"
 			p := kmsg.NewJoinGroupRequestProtocol()
 			p.Name, p.Metadata = "range", []byte{0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff}
 			req.Protocols = append(req.Protocols, p)
@@ -51,14 +54,18 @@ func memberProbes() []probe {
 	heartbeat := func(group, member string, generation int32) func() kmsg.Request {
 		return func() kmsg.Request {
 			req := kmsg.NewPtrHeartbeatRequest()
-			req.Group, req.MemberID, req.Generation = group, member, generation
+			req.Group = group
+			req.MemberID = member
+			req.Generation = generation
 			return req
 		}
 	}
 	sync := func(group, member string, generation int32) func() kmsg.Request {
 		return func() kmsg.Request {
 			req := kmsg.NewPtrSyncGroupRequest()
-			req.Group, req.MemberID, req.Generation = group, member, generation
+			req.Group = group
+			req.MemberID = member
+			req.Generation = generation
 			req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
 			return req
 		}
@@ -67,7 +74,9 @@ func memberProbes() []probe {
 		return func() kmsg.Request {
 			req := kmsg.NewPtrLeaveGroupRequest()
 			m := kmsg.NewLeaveGroupRequestMember()
-			req.Group, req.MemberID, m.MemberID = group, member, member
+			req.Group = group
+			req.MemberID = member
+			m.MemberID = member
 			req.Members = append(req.Members, m)
 			return req
 		}
@@ -104,7 +113,9 @@ func offsetProbes() []probe {
 				t := kmsg.NewOffsetCommitRequestTopic()
 				t.Topic, t.TopicID = pl.topic, b.id(pl.topic)
 				p := kmsg.NewOffsetCommitRequestTopicPartition()
-				p.Partition, p.Offset, p.Metadata = pl.partition, offset, &metadata
+				p.Partition = pl.partition
+				p.Offset = offset
+				p.Metadata = &metadata
 				t.Partitions = append(t.Partitions, p)
 				req.Topics = append(req.Topics, t)
 			}
@@ -147,7 +158,9 @@ func offsetProbes() []probe {
 			r.Generation = 1
 		}, first),
 		commit("a member of a missing group", 1, 3, "", func(r *kmsg.OffsetCommitRequest) {
-			r.Group, r.Generation, r.MemberID = missing, 1, "nobody"
+			r.Group = missing
+			r.Generation = 1
+			r.MemberID = "nobody"
 		}, first),
 		commit("no group", 1, 3, "", func(r *kmsg.OffsetCommitRequest) { r.Group = "" }, first),
 		commit("no topics", 1, 3, "", as),

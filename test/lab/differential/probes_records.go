@@ -29,7 +29,9 @@ func listProbes() []probe {
 				t := kmsg.NewListOffsetsRequestTopic()
 				t.Topic = pl.topic
 				p := kmsg.NewListOffsetsRequestTopicPartition()
-				p.Partition, p.Timestamp, p.CurrentLeaderEpoch = pl.partition, at, epoch
+				p.Partition = pl.partition
+				p.Timestamp = at
+				p.CurrentLeaderEpoch = epoch
 				t.Partitions = append(t.Partitions, p)
 				req.Topics = append(req.Topics, t)
 			}
@@ -66,7 +68,9 @@ func epochProbes() []probe {
 				t := kmsg.NewOffsetForLeaderEpochRequestTopic()
 				t.Topic = pl.topic
 				p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-				p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = pl.partition, current, requested
+				p.Partition = pl.partition
+				p.CurrentLeaderEpoch = current
+				p.LeaderEpoch = requested
 				t.Partitions = append(t.Partitions, p)
 				req.Topics = append(req.Topics, t)
 			}
@@ -94,7 +98,9 @@ func fetchProbes() []probe {
 				t := kmsg.NewFetchRequestTopic()
 				t.Topic, t.TopicID = pl.topic, b.id(pl.topic)
 				p := kmsg.NewFetchRequestTopicPartition()
-				p.Partition, p.PartitionMaxBytes, p.CurrentLeaderEpoch = pl.partition, 1<<20, -1
+				p.Partition = pl.partition
+				p.PartitionMaxBytes = 1 << 20
+				p.CurrentLeaderEpoch = -1
 				change(req, &p)
 				t.Partitions = append(t.Partitions, p)
 				req.Topics = append(req.Topics, t)

@@ -37,7 +37,9 @@ func shareCoordinator(s *scenarioRun) {
 // regexSubscription checks that a full heartbeat returns the unchanged assignment (KIP-848).
 func regexSubscription(s *scenarioRun) {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	req.Group, req.MemberID, req.RebalanceTimeoutMillis = "d-regex", "member", 30000
+	req.Group = "d-regex"
+	req.MemberID = "member"
+	req.RebalanceTimeoutMillis = 30000
 	req.SubscribedTopicRegex, req.Topics = new(s.topic("regex", 1)), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	s.until("the member has no assignment", func() bool {
 		resp, _ := s.arrange(req).(*kmsg.ConsumerGroupHeartbeatResponse)

@@ -24,7 +24,9 @@ type member struct {
 
 func (c groupRun) joinRequest(m member, protocols ...string) *kmsg.JoinGroupRequest {
 	req := kmsg.NewPtrJoinGroupRequest()
-	req.Group, req.MemberID, req.ProtocolType = c.group, m.id, "consumer"
+	req.Group = c.group
+	req.MemberID = m.id
+	req.ProtocolType = "consumer"
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 30000, 30000
 	if m.instance != "" {
 		req.InstanceID = kmsg.StringPtr(m.instance)
@@ -58,7 +60,9 @@ func (c groupRun) join(description string, m member, protocols ...string) member
 
 func (c groupRun) sync(description string, m member, change func(*kmsg.SyncGroupRequest), assigned ...member) {
 	req := kmsg.NewPtrSyncGroupRequest()
-	req.Group, req.MemberID, req.Generation = c.group, m.id, m.generation
+	req.Group = c.group
+	req.MemberID = m.id
+	req.Generation = m.generation
 	req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
 	if m.instance != "" {
 		req.InstanceID = kmsg.StringPtr(m.instance)
@@ -75,7 +79,9 @@ func (c groupRun) sync(description string, m member, change func(*kmsg.SyncGroup
 
 func (c groupRun) heartbeat(description string, m member) {
 	req := kmsg.NewPtrHeartbeatRequest()
-	req.Group, req.MemberID, req.Generation = c.group, m.id, m.generation
+	req.Group = c.group
+	req.MemberID = m.id
+	req.Generation = m.generation
 	if m.instance != "" {
 		req.InstanceID = kmsg.StringPtr(m.instance)
 	}
@@ -84,7 +90,9 @@ func (c groupRun) heartbeat(description string, m member) {
 
 func (c groupRun) commit(description string, m member) {
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Group, req.MemberID, req.Generation = c.group, m.id, m.generation
+	req.Group = c.group
+	req.MemberID = m.id
+	req.Generation = m.generation
 	if m.instance != "" {
 		req.InstanceID = kmsg.StringPtr(m.instance)
 	}
@@ -216,7 +224,9 @@ func twoMembers(s *scenarioRun) {
 	for range 100 { // the rebalance begins when the join has arrived
 		req := kmsg.NewPtrHeartbeatRequest()
 		req.SetVersion(c.version(req.Key()))
-		req.Group, req.MemberID, req.Generation = c.group, first.id, first.generation
+		req.Group = c.group
+		req.MemberID = first.id
+		req.Generation = first.generation
 		if resp, err := c.broker.request(c.ctx, req); err != nil || resp.(*kmsg.HeartbeatResponse).ErrorCode != 0 {
 			break
 		}
@@ -232,7 +242,9 @@ func twoMembers(s *scenarioRun) {
 	c.commit("the second commits before the leader has synced", second)
 	following := c.start("the second syncs, before the leader", func() kmsg.Request {
 		req := kmsg.NewPtrSyncGroupRequest()
-		req.Group, req.MemberID, req.Generation = c.group, second.id, second.generation
+		req.Group = c.group
+		req.MemberID = second.id
+		req.Generation = second.generation
 		req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
 		return req
 	}())

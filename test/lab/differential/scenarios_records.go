@@ -28,7 +28,9 @@ func (s *scenarioRun) topic(name string, partitions int32, configs ...string) st
 	configs = append(configs, "retention.ms", "-1") // its records are old
 	req := kmsg.NewPtrCreateTopicsRequest()
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, 1
+	t.Topic = name
+	t.NumPartitions = partitions
+	t.ReplicationFactor = 1
 	for i := 0; i < len(configs); i += 2 {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: configs[i], Value: &configs[i+1]})
 	}
@@ -102,7 +104,9 @@ func (s *scenarioRun) ready(name string, partitions int32) bool {
 	t := kmsg.ListOffsetsRequestTopic{Topic: name}
 	for i := range partitions {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp, p.CurrentLeaderEpoch = i, -1, -1
+		p.Partition = i
+		p.Timestamp = -1
+		p.CurrentLeaderEpoch = -1
 		t.Partitions = append(t.Partitions, p)
 	}
 	list.Topics = append(list.Topics, t)
@@ -134,13 +138,18 @@ func fetchSession(s *scenarioRun) {
 	session, epoch := int32(0), int32(0)
 	fetch := func(description string, forget []int32, offsets map[int32]int64) {
 		req := kmsg.NewPtrFetchRequest()
-		req.MaxBytes, req.SessionID, req.SessionEpoch = 1<<20, session, epoch
+		req.MaxBytes = 1 << 20
+		req.SessionID = session
+		req.SessionEpoch = epoch
 		t := kmsg.NewFetchRequestTopic()
 		t.Topic, t.TopicID = topic, s.broker.id(topic)
 		for partition := range int32(5) {
 			if offset, partitionAt := offsets[partition]; partitionAt {
 				p := kmsg.NewFetchRequestTopicPartition()
-				p.Partition, p.PartitionMaxBytes, p.CurrentLeaderEpoch, p.FetchOffset = partition, 1<<20, -1, offset
+				p.Partition = partition
+				p.PartitionMaxBytes = 1 << 20
+				p.CurrentLeaderEpoch = -1
+				p.FetchOffset = offset
 				t.Partitions = append(t.Partitions, p)
 			}
 		}
@@ -149,7 +158,9 @@ func fetchSession(s *scenarioRun) {
 		}
 		if forget != nil {
 			f := kmsg.NewFetchRequestForgottenTopic()
-			f.Topic, f.TopicID, f.Partitions = topic, s.broker.id(topic), forget
+			f.Topic = topic
+			f.TopicID = s.broker.id(topic)
+			f.Partitions = forget
 			req.ForgottenTopics = append(req.ForgottenTopics, f)
 		}
 		if resp, ok := s.request(description, req).(*kmsg.FetchResponse); ok && session == 0 {
@@ -183,17 +194,23 @@ func fetchSession(s *scenarioRun) {
 
 // sessionOfDeletedTopic deletes one of two topics that a session reads, and recreates it with fewer partitions.
 func sessionOfDeletedTopic(s *scenarioRun) {
-	stays, goes := s.topic("stays", 1), s.topic("goes", 2)
+	stays := s.topic("stays", 1)
+	goes := s.topic("goes", 2)
 	old := s.broker.id(goes)
 	partition := func(number int32) kmsg.FetchRequestTopicPartition {
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.PartitionMaxBytes, p.CurrentLeaderEpoch = number, 1<<20, -1
+		p.Partition = number
+		p.PartitionMaxBytes = 1 << 20
+		p.CurrentLeaderEpoch = -1
 		return p
 	}
 	session, epoch := int32(0), int32(0)
 	fetch := func(description string, topics ...kmsg.FetchRequestTopic) {
 		req := kmsg.NewPtrFetchRequest()
-		req.MaxBytes, req.SessionID, req.SessionEpoch, req.Topics = 1<<20, session, epoch, topics
+		req.MaxBytes = 1 << 20
+		req.SessionID = session
+		req.SessionEpoch = epoch
+		req.Topics = topics
 		if resp, ok := s.request(description, req).(*kmsg.FetchResponse); ok && session == 0 {
 			session = resp.SessionID
 		}
@@ -223,20 +240,28 @@ func fetchLongPoll(s *scenarioRun) {
 	session, epoch := int32(0), int32(-1)
 	fetch := func(description string, topics ...kmsg.FetchRequestTopic) {
 		req := kmsg.NewPtrFetchRequest()
-		req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionID, req.SessionEpoch, req.Topics = 1500, 1, 1<<20,
-			session, epoch, topics
+		req.MaxWaitMillis = 1500
+		req.MinBytes = 1
+		req.MaxBytes = 1 << 20
+		req.SessionID = session
+		req.SessionEpoch = epoch
+		req.Topics = topics
 		if resp, ok := s.request(description, req).(*kmsg.FetchResponse); ok && epoch >= 0 {
 			session, epoch = resp.SessionID, epoch+1
 		}
 	}
 	partitionAt := func(name string, number int32, offset int64, epoch int32) kmsg.FetchRequestTopic {
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.PartitionMaxBytes, p.CurrentLeaderEpoch, p.FetchOffset = number, 1<<20, epoch, offset
+		p.Partition = number
+		p.PartitionMaxBytes = 1 << 20
+		p.CurrentLeaderEpoch = epoch
+		p.FetchOffset = offset
 		return kmsg.FetchRequestTopic{
 			Topic: name, TopicID: s.broker.id(name), Partitions: []kmsg.FetchRequestTopicPartition{p},
 		}
 	}
-	quiet, unknown := partitionAt(topic, 0, 0, -1), partitionAt(missing, 0, 0, -1)
+	quiet := partitionAt(topic, 0, 0, -1)
+	unknown := partitionAt(missing, 0, 0, -1)
 	fetch("nothing is there", quiet)
 	fetch("a missing topic is there, too", quiet, unknown)
 	fetch("a missing partition is there, too", quiet, partitionAt(topic, 9, 0, -1))
@@ -266,7 +291,9 @@ func idempotentProducer(s *scenarioRun) {
 	topic := s.topic("idempotent", 1)
 	init := func(description string, id int64, epoch int16) *kmsg.InitProducerIDResponse {
 		req := kmsg.NewPtrInitProducerIDRequest()
-		req.ProducerID, req.ProducerEpoch, req.TransactionTimeoutMillis = id, epoch, 1000
+		req.ProducerID = id
+		req.ProducerEpoch = epoch
+		req.TransactionTimeoutMillis = 1000
 		resp, _ := s.request(description, req).(*kmsg.InitProducerIDResponse)
 		if resp == nil {
 			return kmsg.NewPtrInitProducerIDResponse()
@@ -311,7 +338,9 @@ func topicLifecycle(s *scenarioRun) {
 	name := fmt.Sprintf("d-life-v%d", s.age)
 	create := kmsg.NewPtrCreateTopicsRequest()
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, 1, 1
+	t.Topic = name
+	t.NumPartitions = 1
+	t.ReplicationFactor = 1
 	t.Configs = append(t.Configs,
 		kmsg.CreateTopicsRequestTopicConfig{Name: "retention.ms", Value: kmsg.StringPtr("86400000000")})
 	create.Topics, create.TimeoutMillis = append(create.Topics, t), 10000
@@ -340,7 +369,9 @@ func topicLifecycle(s *scenarioRun) {
 		t := kmsg.NewFetchRequestTopic()
 		t.Topic, t.TopicID = name, s.broker.id(name)
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.PartitionMaxBytes, p.CurrentLeaderEpoch, p.FetchOffset = 1<<20, -1, offset
+		p.PartitionMaxBytes = 1 << 20
+		p.CurrentLeaderEpoch = -1
+		p.FetchOffset = offset
 		t.Partitions = append(t.Partitions, p)
 		req.Topics = append(req.Topics, t)
 		s.request(description, req)
@@ -374,8 +405,9 @@ func topicLifecycle(s *scenarioRun) {
 	s.request("its configs change", alter)
 	describe := kmsg.NewPtrDescribeConfigsRequest()
 	r := kmsg.NewDescribeConfigsRequestResource()
-	r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, name,
-		[]string{"max.message.bytes", "retention.ms", "cleanup.policy"}
+	r.ResourceType = kmsg.ConfigResourceTypeTopic
+	r.ResourceName = name
+	r.ConfigNames = []string{"max.message.bytes", "retention.ms", "cleanup.policy"}
 	describe.Resources, describe.IncludeSynonyms = append(describe.Resources, r), true
 	s.until("the configs of "+name+" do not change", func() bool {
 		seen, _ := s.arrange(describe).(*kmsg.DescribeConfigsResponse)
@@ -407,7 +439,9 @@ func groupsTopic(s *scenarioRun) {
 	s.request("it is written to", produceTo(s.broker, name, 0, sampleBatch(1)))
 	create := kmsg.NewPtrCreateTopicsRequest()
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, 1, 1
+	t.Topic = name
+	t.NumPartitions = 1
+	t.ReplicationFactor = 1
 	create.Topics, create.TimeoutMillis = append(create.Topics, t), 10000
 	s.request("it is created", create)
 	drop := kmsg.NewPtrDeleteTopicsRequest()

@@ -69,7 +69,9 @@ func (w *writer) init(description string, change func(*kmsg.InitProducerIDReques
 func (w *writer) add(description string, verify bool, topic string, partitions ...int32) {
 	w.retry(description, func() kmsg.Request {
 		req := kmsg.NewPtrAddPartitionsToTxnRequest()
-		req.TransactionalID, req.ProducerID, req.ProducerEpoch = w.id, w.producerID, w.epoch
+		req.TransactionalID = w.id
+		req.ProducerID = w.producerID
+		req.ProducerEpoch = w.epoch
 		req.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: partitions}}
 		req.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{{TransactionalID: w.id, ProducerID: w.producerID,
 			ProducerEpoch: w.epoch, VerifyOnly: verify,
@@ -106,7 +108,10 @@ func (w *writer) end(description string, commit bool) {
 func (w *writer) commitOffset(description, group string, change func(*kmsg.TxnOffsetCommitRequest)) {
 	w.retry(description, func() kmsg.Request {
 		req := kmsg.NewPtrTxnOffsetCommitRequest()
-		req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = w.id, group, w.producerID, w.epoch
+		req.TransactionalID = w.id
+		req.Group = group
+		req.ProducerID = w.producerID
+		req.ProducerEpoch = w.epoch
 		req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: orders, TopicID: w.broker.id(orders),
 			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
 				{Partition: 0, Offset: 7, LeaderEpoch: -1, Metadata: kmsg.StringPtr("note")},

@@ -49,7 +49,8 @@ func (l *lab) fromKafka(o options) {
 	r.createTopic(r.source, "stock", 1, "cleanup.policy=compact", "segment.ms=200", "min.cleanable.dirty.ratio=0.01")
 	r.createTopic(r.source, streamsInput, 1)
 	r.createTopic(r.source, streamsOutput, 1)
-	stopOrders, stopPayments := r.runOrders(r.source, "before"), r.runPayments(r.source, "before")
+	stopOrders := r.runOrders(r.source, "before")
+	stopPayments := r.runPayments(r.source, "before")
 	r.eventually(func() {
 		stock := r.records(r.source, "stock", kgo.ReadUncommitted())
 		require(len(stock) > 0 && stock[0].Offset > 0, "the source has not compacted anything")
@@ -135,7 +136,8 @@ func (r *kafkaRun) allow(rule *kadm.ACLBuilder) {
 }
 
 func (r *kafkaRun) runOrders(address, stage string) (stop func()) {
-	stopProducing, stopConsuming := r.orders.producePlain(address, stage), r.orders.consumeKafka(address)
+	stopProducing := r.orders.producePlain(address, stage)
+	stopConsuming := r.orders.consumeKafka(address)
 	return func() {
 		r.orders.awaitSeen()
 		stopConsuming() // first, so that the group has a backlog
@@ -146,7 +148,8 @@ func (r *kafkaRun) runOrders(address, stage string) (stop func()) {
 
 // runPayments also runs the Streams application. It has no local state, so it restores the copied changelog.
 func (r *kafkaRun) runPayments(address, stage string) (stop func()) {
-	stopProducing, stopConsuming := r.payments.produceTransactions(address, stage), r.payments.consumeKafka(address)
+	stopProducing := r.payments.produceTransactions(address, stage)
+	stopConsuming := r.payments.consumeKafka(address)
 	stopStreams := r.runStreams(address, stage)
 	return func() {
 		r.payments.awaitSeen()
@@ -160,7 +163,8 @@ func (r *kafkaRun) runStreams(address, stage string) (stop func()) {
 	if r.short {
 		return func() {}
 	}
-	stopApplication, k := r.words.start(address, "streams-"+stage), r.kafka(address)
+	stopApplication := r.words.start(address, "streams-"+stage)
+	k := r.kafka(address)
 	stopProducing := r.repeat(func(round int) {
 		r.words.produce(k, fmt.Sprint("to be or not to be ", round%10))
 		r.sleep(5 * producePause)

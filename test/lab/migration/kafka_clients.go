@@ -207,7 +207,9 @@ func (l *lab) compareReturned(source, topic string) (values []string) {
 		for _, r := range l.committed(address, topic) {
 			line := fmt.Sprintf("%d %q %q %t %q %d", r.Partition, r.Key, r.Value, r.Value == nil, r.Headers,
 				r.Timestamp.UnixMilli())
-			lines[i], latest[string(r.Key)], values = append(lines[i], line), line, append(values, string(r.Value))
+			lines[i] = append(lines[i], line)
+			latest[string(r.Key)] = line
+			values = append(values, string(r.Value))
 		}
 		if topic == "stock" {
 			lines[i] = slices.Sorted(maps.Values(latest))

@@ -286,7 +286,9 @@ func (l *lab) java(name, heap, class, properties string) (pid int, stop func()) 
 	log := must(os.Create(filepath.Join(l.dir, name+".log")))
 	cmd := exec.CommandContext(l.ctx, "java", "-Xmx"+heap, "-Dlog4j2.level=WARN", "-cp", l.home.Ecosystem+"/*", class,
 		file)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, node.DieWithParent()
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.SysProcAttr = node.DieWithParent()
 	check(errors.Join(cmd.Start(), log.Close()))
 	return cmd.Process.Pid, func() {
 		check(cmd.Process.Signal(syscall.SIGTERM))

@@ -39,7 +39,8 @@ func (l *lab) fromRocketMQ(o options, version int) {
 		orders: l.newApplication("orders", "billing", 32), payments: l.newApplication("payments", "audit", 1),
 	}
 	r.startServers()
-	stopOrders, stopPayments := r.run(r.orders, r.source, "before"), r.run(r.payments, r.source, "before")
+	stopOrders := r.run(r.orders, r.source, "before")
+	stopPayments := r.run(r.payments, r.source, "before")
 	r.orders.awaitSeen()
 	r.fail(r.source)
 
@@ -117,7 +118,8 @@ func (r *rocketRun) startServers() {
 }
 
 func (r *rocketRun) run(a *application, at rocketCluster, stage string) (stop func()) {
-	stopProducing, stopConsuming := a.produceMessages(at, stage), a.consumeMessages(at)
+	stopProducing := a.produceMessages(at, stage)
+	stopConsuming := a.consumeMessages(at)
 	return func() {
 		a.awaitSeen()
 		stopConsuming() // first, so that the group has a backlog
@@ -193,7 +195,8 @@ func (r *rocketRun) disturb() {
 
 // checkReturn runs the groups on the source again, and checks the whole history.
 func (r *rocketRun) checkReturn() {
-	source, target := r.rocket(r.source), r.rocket(r.target)
+	source := r.rocket(r.source)
+	target := r.rocket(r.target)
 	_, err := target.Send(r.ctx, must(target.Queues(r.ctx, "orders"))[0], outgoing("forgotten"))
 	require(strings.Contains(fmt.Sprint(err), "read-only"), "a forgotten producer of duolog got %v", err)
 	for _, topic := range []string{"%RETRY%billing", "%DLQ%billing"} {

@@ -204,7 +204,9 @@ func (l *lab) compareQueues(source, target *client.Client, topic string) {
 		return fmt.Sprintf("%d %q %s %q %q %d %s %d %d %d %v", m.Offset, m.Body, m.ID, m.Tag, m.Keys,
 			m.Born.UnixMilli(), m.BornHost, m.Stored.UnixMilli(), m.Flag, m.Reconsumed, m.Properties)
 	}
-	here, there, total := l.allMessages(target, topic), l.allMessages(source, topic), 0
+	here := l.allMessages(target, topic)
+	there := l.allMessages(source, topic)
+	total := 0
 	require(len(here) == len(there), "%s has %d queues, but %d at the source", topic, len(here), len(there))
 	for i := range there {
 		for j, m := range there[i] {
@@ -212,7 +214,8 @@ func (l *lab) compareQueues(source, target *client.Client, topic string) {
 				break
 			}
 			require(j < len(here[i]), "queue %d has %d messages, but %d at the source", i, len(here[i]), len(there[i]))
-			a, b := describe(here[i][j]), describe(m)
+			a := describe(here[i][j])
+			b := describe(m)
 			require(a == b, "queue %d has %s, but the source has %s", i, a, b)
 			total++
 		}

@@ -89,7 +89,9 @@ func newKafka(log *Log) (*kafka.Server, error) {
 }
 
 func (k *kafkaFront) metadata(r *kafka.Request) kafka.Response {
-	request, response, here := r.Body.(*kmsg.MetadataRequest).Topics, kmsg.NewPtrMetadataResponse(), r.Conn.LocalAddr()
+	request := r.Body.(*kmsg.MetadataRequest).Topics
+	response := kmsg.NewPtrMetadataResponse()
+	here := r.Conn.LocalAddr()
 	response.ControllerID, response.Brokers = 0,
 		[]kmsg.MetadataResponseBroker{{Host: here.Addr().String(), Port: int32(here.Port())}}
 	var names []string
