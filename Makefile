@@ -63,16 +63,16 @@ cluster: build ## start three nodes on 127.0.0.1 with their data in ./data/clust
 demo: build ## exchange messages between real Kafka and RocketMQ clients
 	$(GO) run ./test/lab demo -binary $(BIN)
 
-# Only changes to the console need Node.js 20.19 or newer: console/dist is committed.
-CONSOLE_TOOLS := console/web/node_modules/.package-lock.json
-$(CONSOLE_TOOLS): console/web/package-lock.json
-	cd console/web && npm ci --ignore-scripts --no-fund --no-audit --loglevel error --fetch-retries 5
+# Only changes to the console need Node.js 20.19 or newer: admin/console/dist is committed.
+CONSOLE_TOOLS := admin/console/web/node_modules/.package-lock.json
+$(CONSOLE_TOOLS): admin/console/web/package-lock.json
+	cd admin/console/web && npm ci --ignore-scripts --no-fund --no-audit --loglevel error --fetch-retries 5
 
-console: $(CONSOLE_TOOLS) ## format the web console and compile it to console/dist
-	cd console/web && npm run --silent format && npm run --silent build
+console: $(CONSOLE_TOOLS) ## format the web console and compile it to admin/console/dist
+	cd admin/console/web && npm run --silent format && npm run --silent build
 
 release: ## write archives, Debian packages, images and checksums to bin/release
-	$(GO) run ./release -version $(VERSION) -pgo $(PGO)
+	$(GO) run ./cmd/release -version $(VERSION) -pgo $(PGO)
 
 clean: ## remove bin
 	rm -rf bin
@@ -146,7 +146,7 @@ lab-tools: $(CONSOLE_TOOLS)
 	$(GO) run ./test/lab install
 
 console-lint: $(CONSOLE_TOOLS)
-	cd console/web && npm run --silent lint
+	cd admin/console/web && npm run --silent lint
 
 # Needs Chromium on the path, or in CHROMIUM. Writes screenshots to bin/screenshots.
 console-test: build $(CONSOLE_TOOLS)
@@ -160,7 +160,7 @@ readme-test:
 
 # Needs dpkg.
 release-test:
-	$(GO) run ./release -version $(VERSION) -pgo $(PGO) -to bin/release-test -try
+	$(GO) run ./cmd/release -version $(VERSION) -pgo $(PGO) -to bin/release-test -try
 
 # Needs root, to start a Docker engine. CROSS=false leaves the image of the other CPU architecture to the nightly job.
 docker-test:
@@ -302,7 +302,7 @@ peers:
 
 # Loads the image into a Docker engine as IMAGE.
 image:
-	$(GO) run ./release -image -version $(VERSION) -pgo $(PGO) -to bin/image -platforms linux/$(IMAGE_ARCH) -name $(IMAGE)
+	$(GO) run ./cmd/release -image -version $(VERSION) -pgo $(PGO) -to bin/image -platforms linux/$(IMAGE_ARCH) -name $(IMAGE)
 	docker load -i bin/image/duolog_$(VERSION)_linux_$(IMAGE_ARCH)_image.tar.gz
 
 cluster-up:

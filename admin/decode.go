@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/lru"
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/rocketcore/message"
-	"github.com/duolog/duolog/schema"
 )
 
 // Decoded holds the parts of a record that name a schema.

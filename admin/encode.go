@@ -9,10 +9,10 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/internal/strictjson"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore/message"
-	"github.com/duolog/duolog/schema"
 )
 
 // SchemaRef selects a registered schema: a version of a subject, or else an id or a GUID. With an id, the subject only

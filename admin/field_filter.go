@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/protocol/remoting/client"
-	"github.com/duolog/duolog/schema"
 	"github.com/duolog/duolog/service/filter/sql92"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/schema"
 )
 
 // registeredSchema is the part of a response that parsing needs.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/internal/auth/sasl"
+	"github.com/duolog/duolog/internal/auth/tokens"
 	"github.com/duolog/duolog/internal/metrics"
-	"github.com/duolog/duolog/internal/sasl"
 	"github.com/duolog/duolog/internal/shell"
-	"github.com/duolog/duolog/internal/tokens"
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/service/access"

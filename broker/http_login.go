@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
-	"github.com/duolog/duolog/internal/sasl"
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/sasl"
+	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/service/route"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/duolog/duolog/broker/config"
-	"github.com/duolog/duolog/internal/sasl"
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/wire"
 	"github.com/duolog/duolog/service/route"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
-	"github.com/duolog/duolog/internal/certificates"
+	"github.com/duolog/duolog/internal/auth/certificates"
 	"github.com/duolog/duolog/protocol/peer"
 	"github.com/duolog/duolog/protocol/wire"
 )

@@ -3,8 +3,8 @@ package kafkacompat
 import (
 	"time"
 
-	"github.com/duolog/duolog/internal/sasl"
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/sasl"
+	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/protocol/kafka"
 	"github.com/duolog/duolog/protocol/wire"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/duolog/duolog/internal/sasl"
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/protocol/kafka"
 )
 

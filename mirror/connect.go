@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/duolog/duolog/internal/certificates"
+	"github.com/duolog/duolog/internal/auth/certificates"
 	"github.com/duolog/duolog/internal/pattern"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/mirror/kafkasource"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/duolog/duolog/internal/sasl"
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/sasl"
+	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/mqttcompat/cluster"
 	"github.com/duolog/duolog/protocol/mqtt"
 	"github.com/duolog/duolog/service/access"

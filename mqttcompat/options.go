@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/duolog/duolog/internal/sasl"
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/mqttcompat/cluster"
 	"github.com/duolog/duolog/protocol/mqtt/rules"
 )

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/registry/schemasync"
-	"github.com/duolog/duolog/schema"
 )
 
 // schemaRequest is the body of a registration, a lookup or a compatibility test.

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/registry/schemasync"
-	"github.com/duolog/duolog/schema"
 )
 
 // lenient is the compatibility policy under which optional JSON properties can be added and removed.

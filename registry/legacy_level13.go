@@ -3,10 +3,10 @@ package registry
 import (
 	"slices"
 
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/registry/schemasync"
-	"github.com/duolog/duolog/schema"
 )
 
 // Until an upgrade is finalized, the registry stores only what nodes of feature level 13 interpret in the same way.

@@ -1,9 +1,9 @@
 package registry
 
 import (
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/schema"
 )
 
 // formats maps the API's schema types to the formats.

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/duolog/duolog/internal/buildinfo"
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/schema"
 )
 
 // schemaResponse is a schema, and the version that has it if the route names one.

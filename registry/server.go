@@ -20,10 +20,10 @@ import (
 
 	"github.com/duolog/duolog/internal/lru"
 	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/registry/schemasync"
-	"github.com/duolog/duolog/schema"
 	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/route"

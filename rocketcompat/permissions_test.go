@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/internal/rocketfmt"
-	"github.com/duolog/duolog/internal/sasl"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/authorizer"

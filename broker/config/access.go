@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/internal/hostport"
-	"github.com/duolog/duolog/internal/sasl"
 	"github.com/duolog/duolog/kraft/authorizer"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/duolog/duolog/internal/auth/sasl"
+	"github.com/duolog/duolog/internal/auth/scram"
+	"github.com/duolog/duolog/internal/auth/tokens"
 	"github.com/duolog/duolog/internal/hostport"
-	"github.com/duolog/duolog/internal/sasl"
-	"github.com/duolog/duolog/internal/scram"
-	"github.com/duolog/duolog/internal/tokens"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kafkacompat"
 	"github.com/duolog/duolog/kraft/controller"

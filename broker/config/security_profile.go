@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/internal/hostport"
-	"github.com/duolog/duolog/internal/sasl"
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/kraft/image"
 )

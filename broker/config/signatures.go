@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/duolog/duolog/internal/passwords"
+	"github.com/duolog/duolog/internal/auth/passwords"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/image"
 )

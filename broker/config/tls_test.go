@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/certificates"
+	"github.com/duolog/duolog/internal/auth/certificates"
 	"github.com/duolog/duolog/internal/testing/authority"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/internal/certificates"
+	"github.com/duolog/duolog/internal/auth/certificates"
 	"github.com/duolog/duolog/internal/testing/must"
 )
 

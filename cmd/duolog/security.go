@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/internal/certificates"
+	"github.com/duolog/duolog/internal/auth/certificates"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 

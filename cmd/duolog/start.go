@@ -16,10 +16,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin/console"
+	"github.com/duolog/duolog/admin/httpapi"
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
-	"github.com/duolog/duolog/console"
-	"github.com/duolog/duolog/httpapi"
 	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/vfs"
 )

@@ -82,7 +82,7 @@ func TestImports(t *testing.T) {
 		{"rocketcompat/grpcapi/a.go", own + "rocketcompat", "rocketcompat/grpcapi may not import rocketcompat"},
 		{"service/lease/a.go", own + "protocol/remoting", "service may not import protocol/remoting"},
 		{"service/a.go", own + "kafkacompat", "service may not import kafkacompat"},
-		{"httpapi/a.go", own + "rocketcompat", "httpapi may not import rocketcompat"},
+		{"admin/httpapi/a.go", own + "rocketcompat", "admin/httpapi may not import rocketcompat"},
 		{"kafkacompat/a.go", own + "raftlog", "kafkacompat may not import raftlog"},
 		{"rocketcore/a.go", own + "kraft/image", "rocketcore may not import kraft/image"},
 		{"rocketcore/a.go", own + "protocol/kafka", "rocketcore may not import protocol/kafka"},
@@ -91,7 +91,7 @@ func TestImports(t *testing.T) {
 		{"raftlog/a.go", own + "rocketcore", "raftlog may not import rocketcore"},
 		{"protocol/a.go", own + "raftlog", "protocol may not import raftlog"},
 		{"internal/vfs/a.go", own + "raftlog", "internal may not import raftlog"},
-		{"console/a.go", own + "protocol/wire", "console may not import protocol/wire"},
+		{"admin/console/a.go", own + "protocol/wire", "admin/console may not import protocol/wire"},
 		{"broker/a.go", own + "admin", "broker may not import admin"}, // programs that embed a node would link clients
 		{"broker/a.go", own + "cmd/duolog", "broker may not import cmd/duolog"},
 		{"broker/a.go", own + "test/system", "broker may not import test/system"},

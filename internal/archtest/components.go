@@ -9,7 +9,7 @@ import (
 
 // belowBroker lists the components that broker may import.
 var belowBroker = []string{
-	"kafkacompat", "rocketcompat", "console", "service", "protocol", "rocketcore", "kraft", "raftlog", "internal",
+	"kafkacompat", "rocketcompat", "admin/console", "service", "protocol", "rocketcore", "kraft", "raftlog", "internal",
 	"mqttcompat", "registry", "mirror",
 }
 
@@ -17,11 +17,10 @@ var belowBroker = []string{
 // ones. Imports point downward. An upward call goes through an interface of the lower package that broker or a front
 // implements.
 var allowedImports = map[string][]string{
-	"httpapi": {"admin", "broker", "service", "protocol", "rocketcore/message", "kraft", "internal"},
-	"admin":   {"registry/schemasync", "schema", "service/filter/sql92", "protocol", "rocketcore", "kraft", "internal"},
+	"admin/httpapi": {"admin", "broker", "service", "protocol", "rocketcore/message", "kraft", "internal"},
+	"admin":   {"registry/schemasync", "service/filter/sql92", "protocol", "rocketcore", "kraft", "internal"},
 	"cmd/duolog": {
-		"httpapi", "console", "admin", "broker", "schema", "protocol", "rocketcore", "kraft", "raftlog", "internal",
-		"registry/schemasync",
+		"admin", "broker", "protocol", "rocketcore", "kraft", "raftlog", "internal", "registry/schemasync",
 	},
 	"broker":       belowBroker,
 	"kafkacompat":  {"service", "protocol", "rocketcore", "kraft", "internal"},
@@ -33,19 +32,18 @@ var allowedImports = map[string][]string{
 	"rocketcompat/grpcapi": {
 		"rocketcompat/clients", "rocketcompat/translate", "service", "protocol", "rocketcore", "kraft", "internal",
 	},
-	"console":             {"internal"},
-	"registry":            {"service", "schema", "kraft", "internal"},
-	"registry/schemasync": {"schema", "kraft/image", "internal"},
-	"schema":              {"internal"},
+	"admin/console":             {"internal"},
+	"registry":            {"service", "kraft", "internal"},
+	"registry/schemasync": {"kraft/image", "internal"},
 	"rocketcore":          {"raftlog", "internal"},
 	"kraft":               {"raftlog", "internal"},
 	"raftlog":             {"internal"},
 	"protocol":            {"internal"},
 	"internal":            {},
-	"release":             {"internal/buildinfo"}, // release packaging
+	"cmd/release":             {"internal/buildinfo"}, // release packaging
 	"examples":            {},                     // user code
 	".":                   {"broker", "internal"}, // the root package, an embedded broker
-	"test":                append([]string{"cmd/duolog", "httpapi", "admin", "broker", "schema"}, belowBroker...),
+	"test":                append([]string{"cmd/duolog", "admin", "broker"}, belowBroker...),
 }
 
 // componentOf returns the component that a directory belongs to.
@@ -82,7 +80,7 @@ func checkImports(m *Module, report func(*File, token.Pos, string, ...any)) {
 func checkPlacement(m *Module, report func(*File, token.Pos, string, ...any)) {
 	for _, file := range m.Files {
 		if file.Test || file.Dir == "service/route" ||
-			!withinAny(file.Dir, []string{"service", "kafkacompat", "rocketcompat", "mqttcompat", "httpapi"}) {
+			!withinAny(file.Dir, []string{"service", "kafkacompat", "rocketcompat", "mqttcompat", "admin/httpapi"}) {
 			continue
 		}
 		ast.Inspect(file.syntax, func(n ast.Node) bool {

@@ -38,14 +38,14 @@ var owners = []owner{
 	{prefix: "go.yaml.in/yaml", dirs: []string{"cmd/duolog"}, tests: true},
 	{prefix: "golang.org/x/text", dirs: []string{"internal/charset"}, tests: true},
 	{prefix: "golang.org/x/term", dirs: []string{"cmd/duolog"}},
-	{prefix: "software.sslmate.com/src/go-pkcs12", dirs: []string{"internal/certificates"}},
-	{prefix: "github.com/go-jose/go-jose", dirs: []string{"internal/tokens"}},
-	{prefix: "github.com/bufbuild/protocompile", dirs: []string{"schema"}},
-	{prefix: "github.com/jhump/protoreflect", dirs: []string{"schema"}},
-	{prefix: "github.com/santhosh-tekuri/jsonschema", dirs: []string{"schema"}},
+	{prefix: "software.sslmate.com/src/go-pkcs12", dirs: []string{"internal/auth/certificates"}},
+	{prefix: "github.com/go-jose/go-jose", dirs: []string{"internal/auth/tokens"}},
+	{prefix: "github.com/bufbuild/protocompile", dirs: []string{"internal/schema"}},
+	{prefix: "github.com/jhump/protoreflect", dirs: []string{"internal/schema"}},
+	{prefix: "github.com/santhosh-tekuri/jsonschema", dirs: []string{"internal/schema"}},
 	{prefix: "github.com/pmezard/go-difflib", dirs: []string{"cmd/duolog"}},
 	{prefix: "github.com/minio", dirs: []string{"internal/objectstore/s3"}},
-	{prefix: "github.com/youmark/pkcs8", dirs: []string{"internal/certificates"}},
+	{prefix: "github.com/youmark/pkcs8", dirs: []string{"internal/auth/certificates"}},
 	{prefix: "google.golang.org/grpc", dirs: []string{"rocketcompat/grpcapi", "cmd/duolog/workload"}, tests: true},
 	{prefix: "github.com/coder/websocket", dirs: []string{"mqttcompat", "cmd/duolog"}, tests: true},
 }
@@ -91,7 +91,7 @@ var fileCalls = map[string]string{
 // checkFileCalls finds file access outside internal/vfs. The binary, which reads configuration, and tests are exempt.
 func checkFileCalls(m *Module, report func(*File, token.Pos, string, ...any)) {
 	for _, file := range m.Files {
-		if file.Test || withinAny(file.Dir, []string{"internal/vfs", "cmd", "release", "test"}) {
+		if file.Test || withinAny(file.Dir, []string{"internal/vfs", "cmd", "test"}) {
 			continue
 		}
 		for _, i := range file.Imports {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/kraft/image"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/internal/enc"
 )

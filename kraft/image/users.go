@@ -3,7 +3,7 @@ package image
 import (
 	"iter"
 
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/kraft/internal/enc"
 	"github.com/duolog/duolog/kraft/internal/ordered"
 )

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/duolog/duolog/internal/certificates"
+	"github.com/duolog/duolog/internal/auth/certificates"
 )
 
 // TLS secures connections between nodes with mutual TLS, version 1.3 only. Certificates can be replaced while nodes

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/certificates"
+	"github.com/duolog/duolog/internal/auth/certificates"
 	"github.com/duolog/duolog/internal/testing/authority"
 	"github.com/duolog/duolog/internal/testing/must"
 )

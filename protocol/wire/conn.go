@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/internal/descriptors"
 	"github.com/duolog/duolog/internal/nowait"
-	"github.com/duolog/duolog/internal/sasl"
 )
 
 // Conn is one client connection.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/duolog/duolog/internal/certificates"
+	"github.com/duolog/duolog/internal/auth/certificates"
 )
 
 // RocketMQ 5 clients use gRPC, with TLS by default. They show the status of a failed call to the user but nothing about

@@ -13,8 +13,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/schema"
 )
 
 // Version is a version of a subject, in the JSON form of Confluent's API.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"

@@ -1,7 +1,7 @@
 package clients
 
 import (
-	"github.com/duolog/duolog/internal/sasl"
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/service/fault"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"net/netip"
 
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/internal/rocketfmt"
-	"github.com/duolog/duolog/internal/sasl"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcompat/translate"

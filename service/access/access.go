@@ -5,9 +5,9 @@ package access
 import (
 	"sync"
 
+	"github.com/duolog/duolog/internal/auth/passwords"
 	"github.com/duolog/duolog/internal/loglimit"
 	"github.com/duolog/duolog/internal/metrics"
-	"github.com/duolog/duolog/internal/passwords"
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/quota"

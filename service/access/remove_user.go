@@ -3,7 +3,7 @@ package access
 import (
 	"context"
 
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/kraft/controller"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/duolog/duolog/internal/sasl"
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/service/fault"
 )

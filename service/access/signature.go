@@ -3,7 +3,7 @@ package access
 import (
 	"crypto/rand"
 
-	"github.com/duolog/duolog/internal/sasl"
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/service/fault"
 )

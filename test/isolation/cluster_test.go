@@ -14,9 +14,9 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/duolog/duolog/admin/httpapi"
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
-	"github.com/duolog/duolog/httpapi"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/loopback"
 	"github.com/duolog/duolog/internal/testing/must"

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/duolog/duolog/admin/httpapi"
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
-	"github.com/duolog/duolog/httpapi"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/logtext"
 	"github.com/duolog/duolog/internal/testing/memnet"

@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/duolog/duolog/admin/httpapi"
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
-	"github.com/duolog/duolog/httpapi"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/logtext"
 	"github.com/duolog/duolog/internal/testing/memnet"

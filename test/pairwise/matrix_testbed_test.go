@@ -21,9 +21,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/duolog/duolog/admin/httpapi"
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
-	"github.com/duolog/duolog/httpapi"
 	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/memnet"

@@ -16,9 +16,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/duolog/duolog/admin/httpapi"
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
-	"github.com/duolog/duolog/httpapi"
 	"github.com/duolog/duolog/internal/testing/memnet"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"

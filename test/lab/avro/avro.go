@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/duolog/duolog/schema"
+	"github.com/duolog/duolog/internal/schema"
 	"github.com/duolog/duolog/test/harness/clients"
 )
 

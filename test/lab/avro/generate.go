@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/duolog/duolog/schema"
+	"github.com/duolog/duolog/internal/schema"
 )
 
 // source is a schema as a client submits it.

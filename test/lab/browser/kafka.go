@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// markup contains characters that are special in HTML, URLs and shells. console/web/tests/lab.ts has the same text.
+// markup contains characters that are special in HTML, URLs and shells. admin/console/web/tests/lab.ts has the same text.
 const markup = `<b id="stored">it's</b> $(echo x) a/../b?c=%2F#d`
 
 // parcels is the only topic of the user tenant. RocketMQ clients know it by its alias.

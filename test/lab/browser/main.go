@@ -1,4 +1,4 @@
-// Package browser runs the web console's tests in console/web/tests. It starts the clusters that they need, runs real
+// Package browser runs the web console's tests in admin/console/web/tests. It starts the clusters that they need, runs real
 // clients of both protocols against three of them, and passes the addresses to Playwright.
 //
 //	go run ./test/lab browser                      all tests
@@ -43,7 +43,7 @@ type cluster struct {
 	commands []string // run last, with the password as input
 }
 
-// password is that of every user. console/web/tests/lab.ts has the same text.
+// password is that of every user. admin/console/web/tests/lab.ts has the same text.
 const password = "correct-horse"
 
 var clusters = []cluster{
@@ -63,7 +63,7 @@ var clusters = []cluster{
 	}},
 }
 
-// lab is the configuration passed to the tests. console/web/tests/lab.ts reads it.
+// lab is the configuration passed to the tests. admin/console/web/tests/lab.ts reads it.
 type lab struct {
 	Binary   string                `json:"binary"`
 	Clusters map[string][]endpoint `json:"clusters"`
@@ -113,12 +113,12 @@ func Run(ctx context.Context, args []string) error {
 	}
 	env := []string{"CHROMIUM=" + chromium, "CONSOLE_LAB=" + string(described)}
 	if *serve {
-		fmt.Printf("To run tests by hand in console/web:\nexport '%s'\n", strings.Join(env, "' '"))
+		fmt.Printf("To run tests by hand in admin/console/web:\nexport '%s'\n", strings.Join(env, "' '"))
 		<-ctx.Done()
 		return nil
 	}
 	tests := exec.CommandContext(ctx, "node_modules/.bin/playwright", append([]string{"test"}, flags.Args()...)...)
-	tests.Dir = "console/web"
+	tests.Dir = "admin/console/web"
 	tests.Env = append(os.Environ(), env...)
 	tests.Stdout = os.Stdout
 	tests.Stderr = os.Stderr

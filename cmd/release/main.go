@@ -189,7 +189,7 @@ func (r *release) extras() ([]file, error) {
 	}
 	var files []file
 	for name, source := range map[string]string{"LICENSE": "LICENSE", "README.md": "README.md",
-		"server.properties": "release/server.properties"} {
+		"server.properties": "cmd/release/server.properties"} {
 		f, err := fromDisk(name, source)
 		if err != nil {
 			return nil, err

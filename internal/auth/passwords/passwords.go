@@ -20,7 +20,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/scram"
 )
 
 const (

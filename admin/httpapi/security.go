@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/kraft/image"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/internal/lru"
-	"github.com/duolog/duolog/internal/sasl"
 	"github.com/duolog/duolog/kraft/image"
 )
 

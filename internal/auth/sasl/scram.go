@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/scram"
 )
 
 // scramExchange is a SCRAM exchange: the client sends its name, receives salt and iteration count, and proves that it

@@ -50,7 +50,7 @@ export async function inspect(page: Page, name: string, { axe = true } = {}) {
   await page.evaluate(() => new Promise((painted) => requestAnimationFrame(() => requestAnimationFrame(painted))))
   expect.soft(await page.evaluate(layoutProblems), `layout of ${name}`).toEqual([])
   await page.screenshot({
-    path: `../../bin/screenshots/${name}.png`,
+    path: `../../../bin/screenshots/${name}.png`,
     fullPage: (await page.locator('dialog').count()) === 0,
     caret: 'initial',
   })

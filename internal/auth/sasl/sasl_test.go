@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/internal/testing/must"
 )
 

@@ -3,7 +3,7 @@ import { defineConfig } from '@playwright/test'
 // `make console-test` starts the clusters and runs these tests. Timeouts only catch hangs: no test asserts a duration.
 export default defineConfig({
   testDir: 'tests',
-  outputDir: '../../bin/browser-failures',
+  outputDir: '../../../bin/browser-failures',
   reporter: 'list',
   workers: 1,
   forbidOnly: true,

@@ -6,8 +6,8 @@ import (
 
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
-	"github.com/duolog/duolog/internal/sasl"
-	"github.com/duolog/duolog/internal/scram"
+	"github.com/duolog/duolog/internal/auth/sasl"
+	"github.com/duolog/duolog/internal/auth/scram"
 )
 
 // commandConnection tells a command-line tool how to connect as the caller.
