@@ -306,7 +306,9 @@ func (c *consumer) deliverPage(
 		return pos.at, false, err
 	}
 	if left := c.Count - c.delivered; c.Count > 0 && len(messages) >= left {
-		messages, next, last = messages[:left], messages[left-1].Offset+1, true
+		messages = messages[:left]
+		next = messages[left-1].Offset + 1
+		last = true
 	}
 	for _, u := range undecodable {
 		if u.Offset < next {

@@ -203,7 +203,8 @@ func (c *Client) addOffsets(ctx context.Context, topics ...Topic) error {
 	for _, t := range topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			p.Start, p.End = offsetIn(starts, t.Name, p.Number), offsetIn(ends, t.Name, p.Number)
+			p.Start = offsetIn(starts, t.Name, p.Number)
+			p.End = offsetIn(ends, t.Name, p.Number)
 		}
 	}
 	return cmp.Or(errStarts, errEnds, starts.Error(), ends.Error())

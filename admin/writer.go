@@ -138,8 +138,8 @@ func (w *Writer) Add(in *Input) error {
 		return context.Canceled
 	}
 	p.index = w.added
-	w.added = w.added + 1
-	w.bytes = w.bytes + p.size
+	w.added++
+	w.bytes += p.size
 	w.pending = append(w.pending, p)
 	l := w.choose(in)
 	l.queued = append(l.queued, p)

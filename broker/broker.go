@@ -115,7 +115,8 @@ func openOnce(ctx context.Context, o config.Options, web func(*API) http.Handler
 	b := &Broker{opts: o, log: o.Logger, metrics: metrics.New(), health: newHealth(), failed: make(chan struct{})}
 	b.opts.FixMessageCapacity()
 	b.web, b.dirs = web, newLogDirs(b)
-	b.integrity, b.scrubber = newIntegrity(&b.opts, b.metrics), newScrubber(b)
+	b.integrity = newIntegrity(&b.opts, b.metrics)
+	b.scrubber = newScrubber(b)
 	b.settings = newSettings(b)
 	b.connections = newConnectionLimits(b)
 	b.authorizer = newAuthorizer(b)

@@ -65,8 +65,8 @@ func sampleLoad(store *rocketcore.Store, last *loadSample, window time.Duration)
 		p := kraft.PartitionLoad{Topic: image.UUID(s.Queue.Topic), Partition: s.Queue.Number}
 		p.Bytes, p.Rate = s.Local, last.rates[s.Queue]
 		if p.Bytes+p.Rate > 0 {
-			load.Bytes = load.Bytes + p.Bytes
-			load.Rate = load.Rate + p.Rate
+			load.Bytes += p.Bytes
+			load.Rate += p.Rate
 			all = append(all, p)
 		}
 	}

@@ -137,7 +137,8 @@ func (f *Front) checkAlterations(c *route.Caller, resources []alteration) {
 		case a.kind == kmsg.ConfigResourceTypeTopic:
 			topic, err := f.topicFor(c, img, a.name)
 			if a.err = err; err == nil {
-				a.change.Name, a.err = topic.Name, checkTopicAlterable(topic.Name, a.change.Ops)
+				a.change.Name = topic.Name
+				a.err = checkTopicAlterable(topic.Name, a.change.Ops)
 			}
 		case a.kind == kmsg.ConfigResourceTypeGroupConfig:
 			if a.err = f.checkGroupBounds(a.change.Ops); a.err == nil {

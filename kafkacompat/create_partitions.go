@@ -27,7 +27,8 @@ func (f *Front) createPartitions(r *kafka.Request) kafka.Reply {
 		cmd := &controller.GrowTopics{ValidateOnly: req.ValidateOnly}
 		var indexes []int // response index of each topic in the command
 		setResult := func(i int, err error) {
-			resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = codeOf(err), errorMessage(err)
+			resp.Topics[i].ErrorCode = codeOf(err)
+			resp.Topics[i].ErrorMessage = errorMessage(err)
 		}
 		for i := range req.Topics {
 			requested := &req.Topics[i]

@@ -36,7 +36,8 @@ func (f *Front) deleteTopics(r *kafka.Request) kafka.Reply {
 				err = faultf(invalidRequest, "duplicate topic in request")
 			}
 			if err != nil {
-				results[i].ErrorCode, results[i].ErrorMessage = codeOf(err), errorMessage(err)
+				results[i].ErrorCode = codeOf(err)
+				results[i].ErrorMessage = errorMessage(err)
 				continue
 			}
 			refs, indexes = append(refs, ref), append(indexes, i)
@@ -47,7 +48,8 @@ func (f *Front) deleteTopics(r *kafka.Request) kafka.Reply {
 				if err == nil {
 					setTopicDeleteResult(&results[at], &result.Topics[i])
 				} else {
-					results[at].ErrorCode, results[at].ErrorMessage = codeOf(err), errorMessage(err)
+					results[at].ErrorCode = codeOf(err)
+					results[at].ErrorMessage = errorMessage(err)
 				}
 			}
 		}

@@ -221,7 +221,9 @@ func (x *fetch) pass(ctx context.Context) {
 	x.lookedUp = false
 	x.withheld = false
 	x.loading = false
-	x.bytes, x.urgent, x.credit = 0, false, x.budget.Available()
+	x.bytes = 0
+	x.urgent = false
+	x.credit = x.budget.Available()
 	img := x.front.svc.Image()
 	x.hints = leaderHints{img: img, listener: x.listener}
 	var topic *image.Topic

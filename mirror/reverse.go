@@ -78,7 +78,8 @@ func (s *Service) Reverse(ctx context.Context, name string, a *mirrorapi.Alter) 
 	if err != nil {
 		return nil, err
 	}
-	p.Errors, p.Warnings = clipped(p.Errors), clipped(p.Warnings)
+	p.Errors = clipped(p.Errors)
+	p.Warnings = clipped(p.Warnings)
 	return p, nil
 }
 

@@ -42,7 +42,8 @@ func newCounters(r *metrics.Registry) counters {
 	published := r.Counters("duolog_mqtt_published_total", "Messages of MQTT clients that were stored, by QoS.", "qos")
 	delivered := r.Counters("duolog_mqtt_delivered_total", "Messages sent to MQTT clients, by QoS.", "qos")
 	for qos := range c.published {
-		c.published[qos], c.delivered[qos] = published.With(strconv.Itoa(qos)), delivered.With(strconv.Itoa(qos))
+		c.published[qos] = published.With(strconv.Itoa(qos))
+		c.delivered[qos] = delivered.With(strconv.Itoa(qos))
 	}
 	return c
 }

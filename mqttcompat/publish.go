@@ -236,7 +236,9 @@ func (s *session) complete(in *incoming, err error, fatal bool) {
 	b := &s.inbox
 	for len(b.pending) > 0 && b.pending[0].calls == 0 {
 		in := b.pending[0]
-		b.pending[0], b.pending, b.bytes = nil, b.pending[1:], b.bytes-len(in.frame.Bytes)
+		b.pending[0] = nil
+		b.pending = b.pending[1:]
+		b.bytes -= len(in.frame.Bytes)
 		if in.counted {
 			b.open--
 		}

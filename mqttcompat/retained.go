@@ -35,7 +35,7 @@ func (s *session) queueRetained(r *retainedScan, page *cluster.Page) {
 			d := &outgoing{publication: publicationOf(m.Position, topic, m.Name, &m.Record), retained: r}
 			d.QoS = min(sub.QoS, d.publication.qos)
 			d.Retain = true
-			r.queued = r.queued + 1
+			r.queued++
 			d.addID(sub)
 			s.enqueue(d)
 		}
@@ -47,7 +47,7 @@ func (s *session) sentRetained(d *outgoing) {
 	r := d.retained
 	d.retained = nil
 	r.After = d.publication.name
-	r.queued = r.queued - 1
+	r.queued--
 	s.finishRetained(r)
 }
 
@@ -101,7 +101,9 @@ func (s *session) splitRetained(r *retainedScan, shard image.ShardID) {
 	}
 	if len(moved) > 0 {
 		other := &retainedScan{retainedRange: r.retainedRange, fetched: r.fetched}
-		r.Before, other.Before, s.retained = here, moved, append(s.retained, other)
+		r.Before = here
+		other.Before = moved
+		s.retained = append(s.retained, other)
 	}
 }
 

@@ -101,7 +101,9 @@ func (c *call) match(r *http.Request) error {
 		switch {
 		case !ok:
 		case method == r.Method, method == http.MethodGet && r.Method == http.MethodHead:
-			c.route, c.path, c.named = &endpoints[i], path, image.QualifySubject(c.context, path["subject"])
+			c.route = &endpoints[i]
+			c.path = path
+			c.named = image.QualifySubject(c.context, path["subject"])
 			c.subject = c.named
 			return nil
 		default:

@@ -156,7 +156,8 @@ func (c *call) run() (any, error) {
 			return out, nil
 		}
 	}
-	c.caughtUp, c.stale = true, c.catchUp()
+	c.caughtUp = true
+	c.stale = c.catchUp()
 	if c.route.kind == changing {
 		lock := c.subjects[maphash.String(c.seed, c.named)%uint64(len(c.subjects))]
 		if err := lock.acquire(c.ctx); err != nil {

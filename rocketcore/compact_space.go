@@ -125,7 +125,7 @@ type outputPieces struct {
 func (p *outputPieces) split(size, base int64) bool {
 	boundary := false
 	for len(p.old) > 0 && p.old[0].To <= base {
-		p.covered = p.covered + p.old[0].Bytes
+		p.covered += p.old[0].Bytes
 		p.old = p.old[1:]
 		boundary = true
 	}

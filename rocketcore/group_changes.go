@@ -60,7 +60,8 @@ func (r *recentChanges) add(ms int64, changes []state.Change) {
 		r.since = r.older[n-1].Time + 1
 	}
 	clear(r.older)
-	r.older, r.newer, r.bytes = r.newer, r.older[:0], 0
+	r.older, r.newer = r.newer, r.older[:0]
+	r.bytes = 0
 }
 
 // from returns at most limit changes, starting at a number.

@@ -86,9 +86,9 @@ func VerifyCompacted(fs vfs.FS, dir string) (r CompactedReport, err error) {
 		r.Problems = append(r.Problems, problems...)
 		for _, p := range parts {
 			queues[p.Queue] = true
-			r.Batches = r.Batches + p.Batches
-			r.Records = r.Records + p.Records
-			r.Bytes = r.Bytes + p.Bytes
+			r.Batches += p.Batches
+			r.Records += p.Records
+			r.Bytes += p.Bytes
 		}
 		return nil
 	})

@@ -84,7 +84,7 @@ func (s *Store) LeaseHolders(group string, queue message.Queue) (holders []Lease
 				append(holders, LeaseHolder{Member: member, First: at, Since: l.Since})
 		}
 		h := &holders[indexes[member]]
-		h.Records = h.Records + 1
+		h.Records++
 		h.Since = min(h.Since, l.Since)
 		h.DeliveryCount = max(h.DeliveryCount, int(l.Count))
 	}

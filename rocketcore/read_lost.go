@@ -15,7 +15,9 @@ var errLost = fmt.Errorf("the batch has been removed: %w", ErrNotFound)
 
 // setLost makes f a batch without records.
 func (f *Found) setLost() {
-	f.lost, f.Batch, f.Attributes = true, message.Blank(message.BatchHeaderBytes, 0, f.Time), nil
+	f.lost = true
+	f.Batch = message.Blank(message.BatchHeaderBytes, 0, f.Time)
+	f.Attributes = nil
 }
 
 // skipLost removes placeholders from a result, and reports whether the read must continue because the result is empty.

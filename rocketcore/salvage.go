@@ -118,7 +118,8 @@ func (s *salvager) Restore(c raftlog.Checkpoint) error {
 		return s.pieces[sequence].Load(value)
 	})
 	s.state.Restored()
-	s.keys, s.rejected = s.state.Queues.ByID(), s.state.Rejected.Within(0, s.covered)
+	s.keys = s.state.Queues.ByID()
+	s.rejected = s.state.Rejected.Within(0, s.covered)
 	return err
 }
 

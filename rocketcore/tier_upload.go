@@ -285,7 +285,7 @@ func (b *objectBuilder) add(ctx context.Context, p *pendingRange) (err error) {
 			b.writer.Add(&batch, f.keyless)
 			next = f.End()
 			open = true
-			size = size + int64(f.Size)
+			size += int64(f.Size)
 		}
 		if more {
 			next = max(next, min(got.Next, p.to))
@@ -302,7 +302,7 @@ func (b *objectBuilder) add(ctx context.Context, p *pendingRange) (err error) {
 	b.writer.End(next, before, size)
 	b.queues = append(b.queues, p.id)
 	p.from = next
-	p.bytes = p.bytes - size
+	p.bytes -= size
 	return err
 }
 

@@ -67,7 +67,8 @@ func New(c Config) (*Service, error) {
 		return nil, err
 	}
 	s := &Service{Router: route.New(e), Traffic: traffic.New(e)}
-	s.Guard, s.Offsets = access.New(s.Router, c.Access), offsets.New(s.Router)
+	s.Guard = access.New(s.Router, c.Access)
+	s.Offsets = offsets.New(s.Router)
 	s.DeadLetters = deadletter.New(s.Guard, s.Offsets, s.Traffic)
 	s.Leases = lease.New(s.Offsets, s.DeadLetters)
 	s.Consume = consume.New(s.Guard, s.Offsets, s.Leases, s.Traffic)

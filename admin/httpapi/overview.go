@@ -45,9 +45,9 @@ func getOverview(c *call, _ none) (overview, error) {
 	o := overview{Nodes: nodesOf(img, reports), Rates: sumRates(reports)}
 	o.evaluate(c.node.HasQuorum(), shardsOf(img), reports)
 	for _, n := range reports {
-		o.Clients = o.Clients + n.Clients
-		o.Delayed = o.Delayed + n.Delayed
-		o.HalfMessages = o.HalfMessages + n.HalfMessages
+		o.Clients += n.Clients
+		o.Delayed += n.Delayed
+		o.HalfMessages += n.HalfMessages
 	}
 	sizes, _ := c.node.Topics(c.caller)
 	for t := range img.Topics() {

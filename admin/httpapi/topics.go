@@ -115,7 +115,8 @@ func described(t admin.Topic, err error) (admin.Topic, error) {
 	t.Partitions = array(t.Partitions)
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
-		p.Replicas, p.InSync = array(p.Replicas), array(p.InSync)
+		p.Replicas = array(p.Replicas)
+		p.InSync = array(p.InSync)
 	}
 	return t, err
 }

@@ -310,8 +310,9 @@ func (o Options) WithDefaults() Options {
 	o.MemoryBytes = cmp.Or(o.MemoryBytes, 8<<30)
 	o.KafkaTransactions.MaxIDs = cmp.Or(o.KafkaTransactions.MaxIDs, o.transactionalIDs())
 	o.Groups.MaxTotalBytes = cmp.Or(o.Groups.MaxTotalBytes, o.groupBytes())
-	o.Groups, o.Share, o.KafkaTransactions = o.Groups.WithDefaults(), o.Share.WithDefaults(),
-		o.KafkaTransactions.WithDefaults()
+	o.Groups = o.Groups.WithDefaults()
+	o.Share = o.Share.WithDefaults()
+	o.KafkaTransactions = o.KafkaTransactions.WithDefaults()
 	o.MaxConnections = cmp.Or(o.MaxConnections, 16<<10)
 	o.MaxConnectionsPerIP = cmp.Or(o.MaxConnectionsPerIP, maxConnections)
 	o.KafkaIdle = cmp.Or(o.KafkaIdle, wire.DefaultOptions().IdleTimeout)

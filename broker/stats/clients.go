@@ -70,13 +70,17 @@ func (s *Collector) clients() (all []Client) {
 		}
 		if k, ok := state.(*kafka.Conn); ok {
 			name, version := k.Software()
-			c.ClientID, c.Software, c.Version = short(k.ClientID()), short(name), short(version)
+			c.ClientID = short(k.ClientID())
+			c.Software = short(name)
+			c.Version = short(version)
 		} else if m, ok := state.(mqttcompat.Client); ok {
 			c.ClientID = short(m.ID)
 			c.Software = "MQTT"
 			c.Version = m.Version.String()
 		} else if info, ok := heartbeats[conn.RemoteAddr()]; ok {
-			c.ClientID, c.Software, c.Version = short(info.ID), short(info.Language), strconv.Itoa(int(info.Version))
+			c.ClientID = short(info.ID)
+			c.Software = short(info.Language)
+			c.Version = strconv.Itoa(int(info.Version))
 			if info.Principal != principal {
 				c.Signer = info.Principal
 			}

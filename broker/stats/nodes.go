@@ -44,7 +44,8 @@ func (s *Collector) nodeStats() NodeStats {
 		n.Clients += l.Connections()
 	}
 	for _, store := range s.ledShards() {
-		n.Delayed, n.HalfMessages = n.Delayed+store.Pending(), n.HalfMessages+int64(store.PreparedCount())
+		n.Delayed += store.Pending()
+		n.HalfMessages += int64(store.PreparedCount())
 	}
 	var growth float64
 	n.Rates, growth = s.history.rates()

@@ -192,12 +192,12 @@ func (c *scrape) countTopic(t *image.Topic, limit int) (left int) {
 		if err != nil {
 			continue // deleted in the meantime
 		}
-		sum.records = sum.records + int64(b.End)
-		sum.written = sum.written + b.Written
-		sum.kept = sum.kept + b.Bytes
+		sum.records += int64(b.End)
+		sum.written += b.Written
+		sum.kept += b.Bytes
 		if dirty, ok := store.Backlog(queue(t, number)); ok {
 			sum.compacted = true
-			sum.dirty = sum.dirty + dirty.Bytes
+			sum.dirty += dirty.Bytes
 			sum.dirtiest = max(sum.dirtiest, dirty.Ratio)
 		}
 		if len(c.queues) == limit {

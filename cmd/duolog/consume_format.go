@@ -51,7 +51,8 @@ func parseMessageFormat(format, null string, terminal bool) (*messageFormat, err
 func (f *messageFormat) append(b []byte, m *client.Message, decoded *admin.Decoded) []byte {
 	r := admin.RecordOf(m)
 	key, value := decoded.Parts()
-	r.Key, r.Value = key.Or(r.Key), value.Or(r.Value) // a size is that of the printed data
+	r.Key = key.Or(r.Key)
+	r.Value = value.Or(r.Value) // a size is that of the printed data
 	for _, part := range f.parts {
 		b = append(b, part.literal...)
 		switch part.verb {

@@ -95,7 +95,8 @@ If no node responds, the data directory on this machine is checked.`,
 			}
 			for i := range d.findings {
 				f := &d.findings[i]
-				f.Message, f.Remedy = d.withConnection(f.Message), d.withConnection(f.Remedy)
+				f.Message = d.withConnection(f.Message)
+				f.Remedy = d.withConnection(f.Remedy)
 			}
 			if err := d.print(cmd.OutOrStdout(), d.findings, d.write); err != nil {
 				return err

@@ -21,7 +21,9 @@ func idleProcessors(fs vfs.FS, clock func() time.Time) func() float64 {
 		idleBefore := idle
 		ownBefore := own
 		before := at
-		idle, own, at = idleTime(fs), ownTime(fs), clock()
+		idle = idleTime(fs)
+		own = ownTime(fs)
+		at = clock()
 		passed := at.Sub(before).Seconds()
 		if idle == 0 || passed <= 0 {
 			return math.Inf(1)

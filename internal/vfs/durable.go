@@ -208,7 +208,9 @@ func (c copier) entries(from map[string]*node) map[string]*node {
 func (c copier) changes(from []change) []change {
 	to := slices.Clone(from)
 	for i := range to {
-		to[i].fromDir, to[i].toDir, to[i].target = c.node(to[i].fromDir), c.node(to[i].toDir), c.node(to[i].target)
+		to[i].fromDir = c.node(to[i].fromDir)
+		to[i].toDir = c.node(to[i].toDir)
+		to[i].target = c.node(to[i].target)
 	}
 	return to
 }

@@ -74,7 +74,8 @@ func (c *DeleteACLs) fields(e *enc.Codec) {
 func (c *CreateACLs) decide(d *draft) any {
 	result := &AlterConfigsResult{Outcomes: make([]Outcome, len(c.ACLs))}
 	for i := range c.ACLs {
-		result.Outcomes[i].Name, result.Outcomes[i].Err = c.ACLs[i].Name, addRule(d, &c.ACLs[i])
+		result.Outcomes[i].Name = c.ACLs[i].Name
+		result.Outcomes[i].Err = addRule(d, &c.ACLs[i])
 	}
 	return result
 }

@@ -267,7 +267,9 @@ func (s *topicShare) next(from, to *leader) (index, hops int) {
 // place plans a move to a node that has a shard for it. from is nil for a partition of the surplus shard.
 func place(c candidate, from, to *leader, reason image.MoveReason) PartitionMove {
 	h := to.hostFor(c)
-	h.partitions, h.free, c.from.partitions = h.partitions+1, h.free-c.Bytes, c.from.partitions-1
+	h.partitions++
+	h.free -= c.Bytes
+	c.from.partitions--
 	to.add(c.Partition, 1)
 	to.shareOf(c.Topic).count++
 	if from != nil {

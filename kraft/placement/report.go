@@ -84,7 +84,8 @@ type Response struct {
 // OmitTopics removes the topics that hidden selects.
 func (r *Response) OmitTopics(hidden func(name string) bool) {
 	ofHidden := func(m PartitionMoveReport) bool { return hidden(m.Topic) }
-	r.Moving, r.PartitionMoves = slices.DeleteFunc(r.Moving, ofHidden), slices.DeleteFunc(r.PartitionMoves, ofHidden)
+	r.Moving = slices.DeleteFunc(r.Moving, ofHidden)
+	r.PartitionMoves = slices.DeleteFunc(r.PartitionMoves, ofHidden)
 	if r.Topic != nil && hidden(r.Topic.Name) {
 		r.Topic = nil
 	}

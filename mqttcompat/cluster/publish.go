@@ -86,7 +86,7 @@ func (r *round) publish(op *Op, result *Result) {
 	}
 	b.ops = append(b.ops, op)
 	b.results = append(b.results, result)
-	b.bytes = b.bytes + size
+	b.bytes += size
 	t.last = b
 	if once {
 		t.last = nil

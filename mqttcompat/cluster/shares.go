@@ -235,7 +235,7 @@ func (m *member) Acquisition(int) (rocketcore.Acquisition, bool) {
 				return rocketcore.Full
 			}
 			m.taken[at] = r.Clone()
-			size = size + RecordBytes(r)
+			size += RecordBytes(r)
 			return rocketcore.Take
 		},
 	}, true

@@ -89,8 +89,8 @@ func (c *Conn) becomeWriter(size int64) bool {
 		return false
 	}
 	c.writing = true
-	c.pendingReplies = c.pendingReplies + 1
-	c.queuedBytes = c.queuedBytes + size
+	c.pendingReplies++
+	c.queuedBytes += size
 	return true
 }
 

@@ -95,7 +95,9 @@ func addRates(f *handler.Node, table map[string]string, id image.ShardID) {
 	table["putTps"] = rates(traffic.Flow{Shard: id})
 	table["getTransferredTps"] = rates(traffic.Flow{Shard: id, Group: traffic.EveryGroup})
 	table["getTransferedTps"] = table["getTransferredTps"] // as 4.x spells it
-	table["getFoundTps"], table["getMissTps"], table["getTotalTps"] = rates(found), rates(missed), rates(found, missed)
+	table["getFoundTps"] = rates(found)
+	table["getMissTps"] = rates(missed)
+	table["getTotalTps"] = rates(found, missed)
 }
 
 // putTimes are the append latency buckets that tools display, with their upper bounds.
@@ -128,8 +130,8 @@ func addPutTimes(f *handler.Node, table map[string]string, id image.ShardID, lon
 		fmt.Fprintf(&b, "[%s]:%d ", class.name, sum)
 	}
 	table["putMessageDistributeTime"] = b.String()
-	table["putLatency99"], table["putLatency999"] = decimal(percentile(counts[:], .99)),
-		decimal(percentile(counts[:], .999))
+	table["putLatency99"] = decimal(percentile(counts[:], .99))
+	table["putLatency999"] = decimal(percentile(counts[:], .999))
 	table["putMessageEntireTimeMax"] = itoa(longest.Milliseconds())
 	table["getMessageEntireTimeMax"] = itoa(time.Duration(f.Traffic.PullsOf(id).Longest.Load()).Milliseconds())
 }

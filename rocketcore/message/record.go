@@ -36,7 +36,8 @@ func (r *Record) Clone() Record {
 		all = append(all, b...)
 		return all[at:len(all):len(all)]
 	}
-	c.Key, c.Value = own(r.Key), own(r.Value)
+	c.Key = own(r.Key)
+	c.Value = own(r.Value)
 	c.Headers = nil
 	if len(r.Headers) > 0 {
 		c.Headers = make([]Header, len(r.Headers))

@@ -53,7 +53,10 @@ func (c *coldReads) advance(now time.Time, hot func() message.Position) {
 			kept[name] = g
 		}
 	}
-	c.began, c.hot, c.bytes, c.groups = now, hot(), 0, kept
+	c.began = now
+	c.hot = hot()
+	c.bytes = 0
+	c.groups = kept
 }
 
 // add records a group's cold read.

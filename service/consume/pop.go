@@ -312,8 +312,8 @@ func (p *popper) Finish() bool {
 		if len(got) > 0 {
 			p.service.meter.CountDelivered(&q.at, p.Group, len(got), bytes)
 		}
-		p.Found = p.Found + len(got)
-		p.Left = p.Left + q.source.Acquired.Left
+		p.Found += len(got)
+		p.Left += q.source.Acquired.Left
 		p.err = cmp.Or(p.err, q.source.Err)
 	}
 	return p.Found > 0 || p.err != nil

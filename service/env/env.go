@@ -95,7 +95,8 @@ func (e *Env) install(o *Options) {
 	if !o.TraceOn {
 		o.batched = string(traces)
 	}
-	o.Groups, o.KafkaTransactions = o.Groups.WithDefaults(), o.KafkaTransactions.WithDefaults()
+	o.Groups = o.Groups.WithDefaults()
+	o.KafkaTransactions = o.KafkaTransactions.WithDefaults()
 	e.options.Store(o)
 }
 

@@ -156,7 +156,8 @@ func (c *copier) prepare(ctx context.Context) (err error) {
 	case state.Phase == rocketcore.Installing && state.Move == c.move:
 		err = c.uninstall(ctx, state)
 	case state.Phase == rocketcore.NotMoving || state.Phase == rocketcore.Departed:
-		c.timers, err = timers{}, c.store.ChangeMove(ctx, c.queue, state, c.incoming())
+		c.timers = timers{}
+		err = c.store.ChangeMove(ctx, c.queue, state, c.incoming())
 	default:
 		return errors.New("the target shard is still completing an earlier move of the partition")
 	}

@@ -193,7 +193,7 @@ func (l *leader) startCopiers(ctx context.Context, img *image.Image) {
 			running, stop := context.WithCancel(ctx)
 			l.copiers[q] = c
 			c.stop = stop
-			busy = busy + 1
+			busy++
 			l.copying.Go(func() {
 				defer l.wake.Notify()
 				defer stop()

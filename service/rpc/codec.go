@@ -24,7 +24,9 @@ func encode(v any) ([]byte, error) {
 		bodies := v.Bodies()
 		parts, size := make([][]byte, 1+len(bodies)), 0
 		for i, body := range bodies {
-			parts[1+i], *body, size = *body, nil, size+4+len(*body)
+			parts[1+i] = *body
+			size += 4 + len(*body)
+			*body = nil
 		}
 		head, err := json.Marshal(v)
 		for i, body := range bodies {

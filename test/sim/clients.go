@@ -25,7 +25,9 @@ type clients struct {
 
 func newClients(w *World) *clients {
 	c := &clients{w: w, admin: w.newKafka("audit", 0), closing: make(chan struct{}), awaited: map[history.Record]bool{}}
-	c.table, c.ledger, c.tasks = newTable(c), newLedger(c), &tasks{c: c}
+	c.table = newTable(c)
+	c.ledger = newLedger(c)
+	c.tasks = &tasks{c: c}
 	return c
 }
 

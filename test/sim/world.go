@@ -71,8 +71,10 @@ func newWorld(seed uint64, p *Profile, echo func(string)) *World {
 	}
 	w.history = history.NewLog(&w.historyText)
 	w.ctx, w.stop = context.WithCancel(context.Background())
-	w.operator, w.mover = newOperator(w, 90), newOperator(w, 91)
-	w.slotMover, w.partitionMover = newOperator(w, 95), newOperator(w, 96)
+	w.operator = newOperator(w, 90)
+	w.mover = newOperator(w, 91)
+	w.slotMover = newOperator(w, 95)
+	w.partitionMover = newOperator(w, 96)
 	for i := range p.nodes {
 		w.machines = append(w.machines, newNode(w, hostID(i+1)))
 	}

@@ -302,7 +302,7 @@ func (r *rawReader) count(s *partitionSet, response *kmsg.FetchResponse, next ma
 					r.progress.Records.Add(int64(rest.Count()))
 				}
 				next[p.Partition] = int64(rest.LastOffset()) + 1
-				r.bytes = r.bytes + int64(size)
+				r.bytes += int64(size)
 				rest = rest[size:]
 			}
 		}

@@ -57,7 +57,10 @@ func (f *frame) encode(b []byte, seed uint32) uint32 {
 	_ = b[frameBytes-1]
 	le.PutUint32(b[4:], f.length)
 	le.PutUint32(b[8:], f.link)
-	b[12], b[13], b[14], b[15] = f.typ, 0, 0, 0
+	b[12] = f.typ
+	b[13] = 0
+	b[14] = 0
+	b[15] = 0
 	le.PutUint64(b[16:], f.index)
 	le.PutUint64(b[24:], f.term)
 	le.PutUint64(b[32:], uint64(f.time))

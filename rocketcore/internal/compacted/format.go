@@ -128,7 +128,9 @@ func (b *Batch) decode(raw []byte, seed uint32) error {
 		}
 		return value
 	}
-	b.Horizon, b.Due, b.Prepared = take(hasHorizon), take(hasDue), message.Position(take(hasPrepared))
+	b.Horizon = take(hasHorizon)
+	b.Due = take(hasDue)
+	b.Prepared = message.Position(take(hasPrepared))
 	return nil
 }
 

@@ -63,7 +63,9 @@ func (w *writer) begin() error {
 	if err != nil {
 		return err
 	}
-	w.file, w.rows, w.now = file, w.rows[:0], newExtent(w.span.Queue, w.span.From, file.Bytes())
+	w.file = file
+	w.rows = w.rows[:0]
+	w.now = newExtent(w.span.Queue, w.span.From, file.Bytes())
 	return nil
 }
 

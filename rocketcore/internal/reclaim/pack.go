@@ -71,9 +71,9 @@ type unit struct {
 
 func (u *unit) add(o *unit) {
 	u.segments = append(u.segments, o.segments...)
-	u.bytes = u.bytes + o.bytes
-	u.live = u.live + o.live
-	u.packs = u.packs + o.packs
+	u.bytes += o.bytes
+	u.live += o.live
+	u.packs += o.packs
 }
 
 func (u *unit) first() uint64 { return u.segments[0].Sequence }

@@ -59,7 +59,7 @@ func (c *AdoptRanges) apply(s *applyContext) any {
 			return ErrOffsetOutOfRange
 		}
 		q.End = r.To
-		q.Bytes = q.Bytes + r.Bytes
+		q.Bytes += r.Bytes
 		q.MaxTime = max(q.MaxTime, r.MaxTime)
 		s.Tiers.extend(c.Queue, q, r)
 		s.Tiers.evict(q, Eviction{q.End, q.Bytes})

@@ -24,8 +24,8 @@ func tablePart(r *Range) part {
 			b := &blocks[i]
 			b.At = at
 			b.Ordinal = ordinal
-			at = at + int64(b.Bytes)
-			ordinal = ordinal + b.Span
+			at += int64(b.Bytes)
+			ordinal += b.Span
 		}
 		return blocks, int64(len(data) + len(blocks)*int(unsafe.Sizeof(Block{}))), ok
 	}}

@@ -83,8 +83,8 @@ func (w *Writer) Add(b *Batch, keyless bool) {
 	k.Beyond = b.Position + message.Position(b.Count)
 	k.LastTime = b.Time
 	k.MaxTime = max(k.MaxTime, b.MaxTime())
-	k.Batches = k.Batches + 1
-	k.Span = k.Span + uint32(b.Count)
+	k.Batches++
+	k.Span += uint32(b.Count)
 	w.now.Span += uint32(b.Count)
 	if !w.mixed && (!b.HasTag || !slices.Contains(k.Tags, b.Tag)) {
 		k.Tags = append(k.Tags, b.Tag)

@@ -169,7 +169,9 @@ func parse(line string) (e Event, err error) {
 		}
 		return n
 	}
-	e.Time, e.Client, e.Op = number(), next(), Op(next())
+	e.Time = number()
+	e.Client = next()
+	e.Op = Op(next())
 	form, known := forms[e.Op]
 	if !known && err == nil {
 		err = fmt.Errorf("%q is not a valid operation", string(e.Op))

@@ -42,8 +42,10 @@ func (l *lab) securedListeners() (list string, err error) {
 }
 
 func (l *lab) noteRocketMQ(nameServer, grpc string) {
-	l.listeners["remoting"], l.listeners["remoting+TLS"], l.listeners["gRPC"], l.listeners["gRPC+TLS"] = nameServer,
-		nameServer, grpc, grpc
+	l.listeners["remoting"] = nameServer
+	l.listeners["remoting+TLS"] = nameServer
+	l.listeners["gRPC"] = grpc
+	l.listeners["gRPC+TLS"] = grpc
 }
 
 // startNode starts a duolog node. One user and the Kafka ACLs apply to clients of all protocols.

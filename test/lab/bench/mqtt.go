@@ -272,7 +272,8 @@ func (s settings) benchMQTT(ctx context.Context, v *server, args []string) (meas
 		i, _ := slices.BinarySearchFunc(samples, t, func(u usage, t time.Time) int { return u.at.Compare(t) })
 		return samples[max(i-1, 0)]
 	}
-	m.cpu, m.rss = before(m.Ended).cpu-before(m.Started).cpu, before(m.Ended).rss
+	m.cpu = before(m.Ended).cpu - before(m.Started).cpu
+	m.rss = before(m.Ended).rss
 	return m, nil
 }
 

@@ -185,7 +185,8 @@ func (s settings) compareBinaries(ctx context.Context) error {
 			var ratios, rates []float64
 			for round := range s.rounds {
 				own, other := runs[0][round][i], runs[1][round][i]
-				cpus[0], cpus[1] = append(cpus[0], own.cpuPerMillion()), append(cpus[1], other.cpuPerMillion())
+				cpus[0] = append(cpus[0], own.cpuPerMillion())
+				cpus[1] = append(cpus[1], other.cpuPerMillion())
 				ratios = append(ratios, own.cpuPerMillion()/other.cpuPerMillion())
 				rates = append(rates, own.PerSecond/other.PerSecond)
 			}

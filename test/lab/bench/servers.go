@@ -173,9 +173,9 @@ func (v *server) measure(clients int, client func() (measured, error)) (measured
 	}
 	m := runs[0]
 	for _, other := range runs[1:] {
-		m.Records = m.Records + other.Records
-		m.Bytes = m.Bytes + other.Bytes
-		m.clientCPU = m.clientCPU + other.clientCPU
+		m.Records += other.Records
+		m.Bytes += other.Bytes
+		m.clientCPU += other.clientCPU
 		m.Seconds = max(m.Seconds, other.Seconds)
 		m.PerSecond = float64(m.Records) / m.Seconds
 	}
