@@ -1,8 +1,6 @@
 package rocketcore
 
 import (
-	"encoding/binary"
-
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/internal/state"
@@ -10,9 +8,6 @@ import (
 
 // A checkpoint contains the state's records, and index pieces for the segments that have no sidecar yet. The pieces are
 // local to this replica.
-
-// recordPiece is the first byte of an index piece's key; package state defines the other prefixes.
-const recordPiece = 'i'
 
 // pieces tracks how much of a segment's in-memory index is in published checkpoints, until its sidecar exists.
 type pieces struct {
@@ -85,7 +80,7 @@ func (f *frozen) Records(emit func(key, value []byte) error) error {
 func (p *frozenPieces) write(at uint64, emit func(k, v []byte) error) error {
 	if p.gone {
 		for i := range p.count {
-			if err := emit(pieceKey(p.sequence, i), nil); err != nil {
+			if err := emit(state.PieceKey(p.sequence, i), nil); err != nil {
 				return err
 			}
 		}
@@ -96,26 +91,14 @@ func (p *frozenPieces) write(at uint64, emit func(k, v []byte) error) error {
 	}
 	return p.memory.Dump(p.from, at, func(piece []byte) error {
 		p.count++
-		return emit(pieceKey(p.sequence, p.count-1), piece)
+		return emit(state.PieceKey(p.sequence, p.count-1), piece)
 	})
-}
-
-func pieceKey(sequence uint64, n int) []byte {
-	b := binary.BigEndian.AppendUint64([]byte{recordPiece}, sequence)
-	return binary.BigEndian.AppendUint32(b, uint32(n))
-}
-
-func parsePieceKey(key []byte) (sequence uint64, n int, err error) {
-	if len(key) != 13 || key[0] != recordPiece {
-		return 0, 0, state.ErrRecord
-	}
-	return binary.BigEndian.Uint64(key[1:]), int(binary.BigEndian.Uint32(key[9:])), nil
 }
 
 // restorePiece loads a part of a segment's index. Keys ascend, so the pieces come in the order in which they were
 // written.
 func (m *machine) restorePiece(key, value []byte) error {
-	sequence, n, err := parsePieceKey(key)
+	sequence, n, err := state.ParsePieceKey(key)
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package rocketcore
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -132,19 +131,12 @@ func (s *Store) endCommand(term uint64, end TransactionEnd, queues []message.Que
 	return state.Propose(&c)
 }
 
-// markerBatch builds a Kafka transaction marker: a control batch whose key holds the version and type, and whose value
-// holds the version and coordinator epoch.
+// markerBatch builds the control batch that ends the transaction in a queue.
 func markerBatch(end *TransactionEnd, now int64) message.Batch {
-	kind := uint16(0) // abort
-	if end.Commit {
-		kind = 1
-	}
-	key := binary.BigEndian.AppendUint16(make([]byte, 2, 4), kind)
-	value := binary.BigEndian.AppendUint32(make([]byte, 2, 6), uint32(end.CoordinatorEpoch))
-	return message.Build([]message.Record{{Timestamp: now, Key: key, Value: value}}, message.BuildOptions{
-		Producer: &message.Producer{ID: end.ProducerID, Epoch: end.ProducerEpoch, Sequence: -1}, Transactional: true,
-		Control: true,
-	})
+	return message.Marker{
+		ProducerID: end.ProducerID, ProducerEpoch: end.ProducerEpoch, CoordinatorEpoch: end.CoordinatorEpoch,
+		Commit: end.Commit,
+	}.Batch(now)
 }
 
 // Verification records that the transaction coordinator has verified a batch that may begin the transaction in its

@@ -124,18 +124,7 @@ func (e *majorityError) Error() string { return e.text }
 func (e *majorityError) Unwrap() error { return e.error }
 
 // CorruptError is ErrCorrupt with the location.
-type CorruptError struct {
-	File     string // path in the file system
-	Position int64  // byte offset in the file
-	Reason   string
-}
-
-func (e *CorruptError) Error() string {
-	return fmt.Sprintf("stored data is corrupt: %s at byte %d: %s", e.File, e.Position, e.Reason)
-}
-
-// Is makes errors.Is(err, ErrCorrupt) true.
-func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
+type CorruptError = state.CorruptError
 
 // DiskFullError is ErrDiskFull with a message for users.
 type DiskFullError struct {

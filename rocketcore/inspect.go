@@ -29,7 +29,7 @@ func DescribeRecord(key, value []byte) (Description, error) {
 	if d, known, err := state.DescribeRecord(key, value); known {
 		return d, err
 	}
-	sequence, n, err := parsePieceKey(key)
+	sequence, n, err := state.ParsePieceKey(key)
 	if err != nil {
 		return Description{}, err
 	}

@@ -104,7 +104,7 @@ func (s *salvager) Restore(c raftlog.Checkpoint) error {
 		if known {
 			return err
 		}
-		sequence, _, err := parsePieceKey(key)
+		sequence, _, err := state.ParsePieceKey(key)
 		if err != nil {
 			return err
 		}

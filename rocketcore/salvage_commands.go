@@ -317,8 +317,7 @@ func (s *salvager) replacement(r *row, queue message.Queue, time int64) state.Ap
 		return a
 	}
 	if e := r.ending; e != nil {
-		a.Batch = markerBatch(&TransactionEnd{ProducerID: e.Producer, Commit: !e.Aborted},
-			r.MaxTime)
+		a.Batch = message.Marker{ProducerID: e.Producer, Commit: !e.Aborted}.Batch(r.MaxTime)
 		if a.Bytes() == r.Size {
 			return a
 		}

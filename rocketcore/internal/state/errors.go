@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -80,3 +81,17 @@ func (e *DecidedError) Error() string {
 
 // Is makes errors.Is(err, ErrDecided) true.
 func (e *DecidedError) Is(target error) bool { return target == ErrDecided }
+
+// CorruptError is raftlog.ErrCorrupt with the location.
+type CorruptError struct {
+	File     string // path in the file system
+	Position int64  // byte offset in the file
+	Reason   string
+}
+
+func (e *CorruptError) Error() string {
+	return fmt.Sprintf("stored data is corrupt: %s at byte %d: %s", e.File, e.Position, e.Reason)
+}
+
+// Is makes errors.Is(err, raftlog.ErrCorrupt) true.
+func (e *CorruptError) Is(target error) bool { return target == raftlog.ErrCorrupt }
