@@ -21,8 +21,10 @@
 //
 // The shard's commands are defined in internal/state, one per file; machine.go applies them. The operations are in
 // open.go, append.go, read.go, acquire.go (leasing records to group members), locate.go (lookup by position),
-// locate_time.go (by time and term), locate_key.go, wait.go, offsets.go, inspect.go and verify.go. Package
+// locate_time.go (by time and term), locate_key.go, wait.go and offsets.go. Package
 // internal/keyindex maps keys to batches, and internal/reclaim frees the disk space of data that is no longer needed.
+//
+// Package offline inspects, verifies and repairs the files of a stopped shard.
 //
 // The package does not repeat the checks that a front must make before proposing (message.CheckBatch, topic limits,
 // authorization), and does not assign queues to shards.

@@ -12,6 +12,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // TestGolden pins the formats that other versions depend on: the bytes of every kind of command, the state hash after
@@ -50,7 +51,7 @@ func golden(t *testing.T, prefix string, steps func(*script) []goldenStep, kinds
 			kinds[c.Kind] = true
 			fmt.Fprintf(&golden, "  kind %d version %d weight %d: %x|%x\n    %s\n", c.Kind, c.Version, c.Weight, c.Head,
 				c.Body, goldenResult(results[i]))
-			d, err := DescribeCommand(c.Kind, c.Version, c.Head, c.Body, true)
+			d, err := offline.DescribeCommand(c.Kind, c.Version, c.Head, c.Body, true)
 			fmt.Fprintf(&described, "%s, %v\n", flat(d), err)
 		}
 		fmt.Fprintf(&golden, "  hash %016x\n", s.store.machine.Hash())
@@ -59,14 +60,14 @@ func golden(t *testing.T, prefix string, steps func(*script) []goldenStep, kinds
 	for _, key := range slices.Sorted(maps.Keys(older)) {
 		value := older[key]
 		fmt.Fprintf(&golden, "record %x\n  %x\n", key, value)
-		d, err := DescribeRecord([]byte(key), value)
+		d, err := offline.DescribeRecord([]byte(key), value)
 		fmt.Fprintf(&described, "%s, %v\n", flat(d), err)
 	}
 	golden.WriteString("with the numbers of changes\n")
 	for _, key := range slices.Sorted(maps.Keys(now)) {
 		if value := now[key]; !bytes.Equal(value, older[key]) {
 			fmt.Fprintf(&golden, "record %x\n  %x\n", key, value)
-			d, err := DescribeRecord([]byte(key), value)
+			d, err := offline.DescribeRecord([]byte(key), value)
 			fmt.Fprintf(&described, "%s, %v\n", flat(d), err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/compacted"
 	"github.com/duolog/duolog/rocketcore/internal/state"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // TestInspectCompacted writes compacted files for the start of a queue, and checks that the inspectors show them and
@@ -51,12 +52,15 @@ func TestInspectCompacted(t *testing.T) {
 	}
 	set.Close()
 	closeStore(t, s)
-	if r, err := VerifyCompacted(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Files != 1 || r.Queues != 1 ||
-		r.Records != 5 {
+	r, err := offline.VerifyCompacted(fs, "shard")
+	if err != nil || len(r.Problems) > 0 || r.Files != 1 || r.Queues != 1 || r.Records != 5 {
 		t.Errorf("they are %+v, %v", r, err)
 	}
 	shown := ""
-	err = InspectCompacted(fs, "shard", true, func(d Description) error { shown += fmt.Sprintln(d); return nil })
+	err = offline.InspectCompacted(fs, "shard", true, func(d offline.Description) error {
+		shown += fmt.Sprintln(d)
+		return nil
+	})
 	if err != nil || !strings.Contains(shown, `"value 4"`) || strings.Count(shown, "{stored ") != 5 {
 		t.Errorf("%v, shown is:\n%s", err, shown)
 	}
@@ -67,7 +71,7 @@ func TestInspectCompacted(t *testing.T) {
 	if err := fs.FlipBit(files[0], 100, 1); err != nil {
 		t.Fatal(err)
 	}
-	if r, err := VerifyCompacted(fs, "shard"); err != nil || len(r.Problems) != 1 ||
+	if r, err := offline.VerifyCompacted(fs, "shard"); err != nil || len(r.Problems) != 1 ||
 		!strings.Contains(r.Problems[0].Error(), files[0]) {
 		t.Errorf("a corrupt file: %+v, %v", r, err)
 	}

@@ -11,10 +11,11 @@ import (
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // flat formats a description on one line.
-func flat(d Description) string {
+func flat(d offline.Description) string {
 	var b strings.Builder
 	b.WriteString(d.Name)
 	for _, f := range d.Fields {
@@ -66,16 +67,17 @@ func TestDescribeCommands(t *testing.T) {
 				"offset=4", "expires=-1 metadata=m}", "{forget name=g topic=AQAA", "time=9} {forget-all name=g}"}},
 	} {
 		kind := c.command.Kind
-		d, err := DescribeCommand(kind, 1, c.command.Head, c.command.Body, true)
+		d, err := offline.DescribeCommand(kind, 1, c.command.Head, c.command.Body, true)
 		for _, want := range c.want {
 			if err != nil || !strings.Contains(flat(d), want) {
 				t.Errorf("kind %d: %s, %v; %q is missing", kind, flat(d), err, want)
 			}
 		}
-		if _, err := DescribeCommand(kind, 1, nil, []byte{1}, true); !errors.Is(err, ErrUndecodable) {
+		if _, err := offline.DescribeCommand(kind, 1, nil, []byte{1}, true); !errors.Is(err, ErrUndecodable) {
 			t.Errorf("kind %d, garbage: %v", kind, err)
 		}
-		if _, err := DescribeCommand(kind, 9, c.command.Head, c.command.Body, true); !errors.Is(err, ErrUndecodable) {
+		_, err = offline.DescribeCommand(kind, 9, c.command.Head, c.command.Body, true)
+		if !errors.Is(err, ErrUndecodable) {
 			t.Errorf("kind %d, version 9: %v", kind, err)
 		}
 	}
@@ -103,7 +105,7 @@ func stopped(t *testing.T) *vfs.Fault {
 
 func TestVerifyIndex(t *testing.T) {
 	fs := stopped(t)
-	report, err := VerifyIndex(fs, "shard")
+	report, err := offline.VerifyIndex(fs, "shard")
 	if err != nil || len(report.Problems) > 0 || report.Sidecars < 2 || report.Entries < 40 || report.Unindexed < 20 {
 		t.Fatalf("%+v %v", report, err)
 	}
@@ -113,7 +115,7 @@ func TestVerifyIndex(t *testing.T) {
 		if err := fs.FlipBit(name, offset, 2); err != nil {
 			break // beyond the end
 		}
-		if r, err := VerifyIndex(fs, "shard"); err != nil || len(r.Problems) == 0 {
+		if r, err := offline.VerifyIndex(fs, "shard"); err != nil || len(r.Problems) == 0 {
 			t.Errorf("byte %d flipped: %+v %v", offset, r, err)
 		}
 		if err := fs.FlipBit(name, offset, 2); err != nil {
@@ -123,7 +125,7 @@ func TestVerifyIndex(t *testing.T) {
 	if err := fs.Remove("shard/index/0000000000000001.sidecar"); err != nil {
 		t.Fatal(err)
 	}
-	if r, err := VerifyIndex(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Missing != report.Missing+1 {
+	if r, err := offline.VerifyIndex(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Missing != report.Missing+1 {
 		t.Errorf("a sidecar removed: %+v %v", r, err)
 	}
 }
@@ -138,7 +140,7 @@ func TestVerifyIndexAcceptsGapInDeletedQueue(t *testing.T) {
 	s = openStore(t, testConfig(fs))
 	must.OK(t, errors.Join(s.machine.index.Settle(t.Context()), s.Close()))
 
-	r, err := VerifyIndex(fs, "shard")
+	r, err := offline.VerifyIndex(fs, "shard")
 	if err != nil || len(r.Problems) > 0 || r.Sidecars < 3 || r.Missing > 1 {
 		t.Errorf("VerifyIndex() = %+v, %v; want three sidecars and no problems", r, err)
 	}
@@ -147,7 +149,7 @@ func TestVerifyIndexAcceptsGapInDeletedQueue(t *testing.T) {
 func TestInspectors(t *testing.T) {
 	fs := stopped(t)
 	lines := map[string]int{}
-	if err := InspectIndex(fs, "shard", func(d Description) error {
+	if err := offline.InspectIndex(fs, "shard", func(d offline.Description) error {
 		lines[strings.Fields(d.Name)[0]]++
 		return nil
 	}); err != nil || lines["sidecar"] < 2 || lines["run"] < 2 || lines["entry"] < 40 || lines["time"] < 1 ||
@@ -156,7 +158,7 @@ func TestInspectors(t *testing.T) {
 	}
 	clear(lines)
 	_, err := raftlog.InspectCheckpoint(fs, "shard", func(key, value []byte) error {
-		d, err := DescribeRecord(key, value)
+		d, err := offline.DescribeRecord(key, value)
 		lines[d.Name]++
 		return err
 	})
@@ -165,7 +167,7 @@ func TestInspectors(t *testing.T) {
 			t.Errorf("%v %v: no %s", lines, err, want)
 		}
 	}
-	if _, err := DescribeRecord([]byte("zzz"), nil); err == nil {
+	if _, err := offline.DescribeRecord([]byte("zzz"), nil); err == nil {
 		t.Error("a record of no kind was explained")
 	}
 }
@@ -183,12 +185,12 @@ func TestVerifyKeys(t *testing.T) {
 	}
 	s.settleKeys(t)
 	closeStore(t, s)
-	r, err := VerifyIndex(fs, "shard")
+	r, err := offline.VerifyIndex(fs, "shard")
 	if err != nil || len(r.Problems) > 0 || r.KeyFiles == 0 || r.Keys < 60 {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	keys := 0
-	err = InspectIndex(fs, "shard", func(d Description) error {
+	err = offline.InspectIndex(fs, "shard", func(d offline.Description) error {
 		if d.Name == "key" {
 			keys++
 		}
@@ -199,7 +201,7 @@ func TestVerifyKeys(t *testing.T) {
 	}
 	const name = "shard/keys/0000000000000001.keys"
 	for at := int64(0); fs.FlipBit(name, at, 1) == nil; at += 997 {
-		if r, err := VerifyIndex(fs, "shard"); err != nil || len(r.Problems) != 1 {
+		if r, err := offline.VerifyIndex(fs, "shard"); err != nil || len(r.Problems) != 1 {
 			t.Errorf("byte %d flipped: %+v, %v", at, r, err)
 		}
 		if err := fs.FlipBit(name, at, 1); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // traces builds a RocketMQ trace message: its keys are the IDs of hundreds of messages, followed by its own ID.
@@ -54,7 +55,7 @@ func TestLegacyKeyFiles(t *testing.T) {
 	table := old.NewTable(1 << 20)
 	r, seed := traces(400), index.NewKeySeed(testUID, q.Topic)
 	if err := batchWithKeys(message.CodecNone, r).EachKey(message.Limits{}, func(key []byte, nth int) {
-		if nth < oldRecordKeys {
+		if nth < offline.OldRecordKeys {
 			table.Add(index.KeyRow{Key: seed.Hash(key), At: uint64(at)})
 		}
 	}); err != nil {
@@ -67,7 +68,7 @@ func TestLegacyKeyFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r, err := VerifyIndex(fs, "shard"); err != nil || len(r.Problems) > 0 {
+	if r, err := offline.VerifyIndex(fs, "shard"); err != nil || len(r.Problems) > 0 {
 		t.Errorf("%+v, %v", r, err)
 	}
 	s = openStore(t, testConfig(fs))

@@ -9,6 +9,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // randomCommand returns a random command for a handful of queues, producers and groups.
@@ -247,6 +248,6 @@ func FuzzRecord(f *testing.F) {
 		}
 		defer s.machine.index.Close()
 		_ = s.machine.Restore(&memCheckpoint{index: 5, records: map[string][]byte{string(key): value}})
-		_, _ = DescribeRecord(key, value)
+		_, _ = offline.DescribeRecord(key, value)
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // packAll packs all closed segments, regardless of their retained share, and repacks all packs. It returns the number
@@ -385,8 +386,8 @@ func verifyFiles(t *testing.T, s *Store) {
 		t.Fatal(err)
 	}
 	log, err := raftlog.Verify(s.cfg.FS, s.cfg.Dir)
-	indexes, err2 := VerifyIndex(s.cfg.FS, s.cfg.Dir)
-	files, err3 := VerifyCompacted(s.cfg.FS, s.cfg.Dir)
+	indexes, err2 := offline.VerifyIndex(s.cfg.FS, s.cfg.Dir)
+	files, err3 := offline.VerifyCompacted(s.cfg.FS, s.cfg.Dir)
 	if err := errors.Join(slices.Concat([]error{err, err2, err3}, log.Problems, indexes.Problems,
 		files.Problems)...); err != nil {
 		t.Error(err)

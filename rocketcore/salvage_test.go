@@ -21,6 +21,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 var (
@@ -173,9 +174,9 @@ func readQueues(t *testing.T, s *Store) map[message.Queue][]string {
 	return all
 }
 
-func runSalvage(fs vfs.FS) (SalvageReport, int, error) {
+func runSalvage(fs vfs.FS) (offline.SalvageReport, int, error) {
 	staged := vfs.NewStaged(fs, fs, "staging")
-	report, err := Salvage(staged, "shard", raftlog.SalvageOptions{})
+	report, err := offline.Salvage(staged, "shard", raftlog.SalvageOptions{})
 	if err != nil {
 		return report, 0, err
 	}
@@ -183,20 +184,20 @@ func runSalvage(fs vfs.FS) (SalvageReport, int, error) {
 }
 
 // open opens a repaired shard, which must have exactly the records that are not reported as lost.
-func (shard *salvageShard) open(t *testing.T, fs vfs.FS, lost []Loss, when string) *Store {
+func (shard *salvageShard) open(t *testing.T, fs vfs.FS, lost []offline.Loss, when string) *Store {
 	t.Helper()
 	s := openStore(t, salvageConfig(fs, shard.merge))
 	shard.compare(t, s, lost, when)
 	return s
 }
 
-func (shard *salvageShard) compare(t *testing.T, s *Store, lost []Loss, when string) {
+func (shard *salvageShard) compare(t *testing.T, s *Store, lost []offline.Loss, when string) {
 	t.Helper()
 	for q, got := range readQueues(t, s) {
 		want := slices.DeleteFunc(slices.Clone(shard.records[q]), func(record string) bool {
 			number, _, _ := strings.Cut(record, ":")
 			offset, _ := strconv.Atoi(number)
-			return slices.ContainsFunc(lost, func(l Loss) bool {
+			return slices.ContainsFunc(lost, func(l offline.Loss) bool {
 				return l.Queue == q && int(l.From) <= offset && (offset < int(l.To) || l.Truncated)
 			})
 		})
@@ -208,12 +209,12 @@ func (shard *salvageShard) compare(t *testing.T, s *Store, lost []Loss, when str
 }
 
 // check verifies a repaired shard and exercises every reader of its log.
-func (shard *salvageShard) check(t *testing.T, fs vfs.FS, lost []Loss) {
+func (shard *salvageShard) check(t *testing.T, fs vfs.FS, lost []offline.Loss) {
 	t.Helper()
 	if _, changes, err := runSalvage(fs); changes > 0 || err != nil {
 		t.Fatalf("a second repair makes %d changes: %v", changes, err)
 	}
-	indexes, err := VerifyIndex(fs, "shard")
+	indexes, err := offline.VerifyIndex(fs, "shard")
 	must.OK(t, errors.Join(append(indexes.Problems, err)...))
 	closeStore(t, shard.open(t, fs, lost, "after the repair"))
 
@@ -248,7 +249,7 @@ func checkCopy(t *testing.T, s *Store, damage func(files) files) error {
 	all.writeTo(t, fs)
 	checker, err := raftlog.NewCopyChecker(fs, "shard", c)
 	must.OK(t, err)
-	checker.MachineFile = VerifyCompactedFile
+	checker.MachineFile = offline.VerifyCompactedFile
 	for _, f := range c.Files {
 		if err := checker.File(f.Name); err != nil {
 			return err
@@ -419,7 +420,7 @@ func TestSalvageWithoutCheckpoint(t *testing.T) {
 				t.Fatalf("%s without an index: %v", segment, err)
 			}
 			staged := vfs.NewStaged(fs, fs, "staging")
-			report, err = Salvage(staged, "shard", raftlog.SalvageOptions{Truncate: true})
+			report, err = offline.Salvage(staged, "shard", raftlog.SalvageOptions{Truncate: true})
 			must.OK(t, errors.Join(err, staged.Commit()))
 			shard.check(t, fs, report.Lost)
 		}
@@ -482,12 +483,12 @@ func TestSalvageSurvivesCrashes(t *testing.T) {
 			damaged = damaged.with(shard.matching("shard/1/" + pattern)[0],
 				func(b []byte) { clear(b[usedBytes(b)/2:][:100]) })
 		}
-		var lost []Loss
+		var lost []offline.Loss
 		for step := -1; ; step++ {
 			fs := vfs.NewFault(uint64(step))
 			damaged.writeTo(t, fs)
 			staged := vfs.NewStaged(fs, fs, "staging")
-			report, err := Salvage(staged, "shard", raftlog.SalvageOptions{})
+			report, err := offline.Salvage(staged, "shard", raftlog.SalvageOptions{})
 			must.OK(t, err)
 			lost = report.Lost
 			if step >= 0 {
@@ -523,7 +524,7 @@ func TestReadEndsWithEmptyBatchAtTrailingGap(t *testing.T) {
 				bytes.ReplaceAll(b, []byte("corrupt"), []byte("CORRUPT")))
 		}).writeTo(t, fs)
 		report, _, err := runSalvage(fs)
-		if want := []Loss{{Queue: q, To: 2, Records: 2}, {Queue: q, From: 4, To: 6, Records: 2}}; err != nil ||
+		if want := []offline.Loss{{Queue: q, To: 2, Records: 2}, {Queue: q, From: 4, To: 6, Records: 2}}; err != nil ||
 			!slices.Equal(report.Lost, want) {
 			t.Fatalf("lost %+v, %v", report.Lost, err)
 		}
@@ -562,7 +563,8 @@ func TestSalvageRejectsReplicaWithPeers(t *testing.T) {
 			fs := vfs.NewMemory()
 			name, at := all.find(t, c.value)
 			all.with(name, func(b []byte) { b[at]++ }).writeTo(t, fs)
-			_, err := Salvage(vfs.NewStaged(fs, fs, "staging"), "shard", raftlog.SalvageOptions{Diverge: c.diverge})
+			staged := vfs.NewStaged(fs, fs, "staging")
+			_, err := offline.Salvage(staged, "shard", raftlog.SalvageOptions{Diverge: c.diverge})
 			if (err == nil) != c.repaired || !c.diverge && !errors.Is(err, raftlog.ErrReplicated) {
 				t.Errorf("%+v: %v", c, err)
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // timerModel is a store and its expected content.
@@ -120,7 +121,7 @@ func (w *timerModel) run(steps int) {
 	if err := w.s.Close(); err != nil {
 		w.t.Fatal(err)
 	}
-	report, err := VerifyIndex(w.fs, "shard")
+	report, err := offline.VerifyIndex(w.fs, "shard")
 	if err != nil || len(report.Problems) > 0 {
 		w.t.Errorf("%v, problems %v", err, report.Problems)
 	}

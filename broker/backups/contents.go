@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
-	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // Contents is a backup that can be read.
@@ -56,7 +56,7 @@ func (c *Contents) Plan(ctx context.Context, r *kraft.Restoration) (*Plan, error
 		return nil, err
 	}
 	p := &Plan{image: r.Image()}
-	var ranges []rocketcore.RemoteRange
+	var ranges []offline.RemoteRange
 	for _, s := range shards {
 		log := c.log(path.Join(kraft.ShardsDir, fmt.Sprint(s.ID)))
 		if log == nil {
@@ -67,7 +67,7 @@ func (c *Contents) Plan(ctx context.Context, r *kraft.Restoration) (*Plan, error
 			continue
 		}
 		files := c.files(ctx, log)
-		more, err := rocketcore.ReadRemoteRanges(files, files.dir())
+		more, err := offline.ReadRemoteRanges(files, files.dir())
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", files.dir(), cmp.Or(files.failure(), err))
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
-	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // copier copies one log of an offer. Errors of the replica are *Failure; other errors come from the target.
@@ -28,7 +28,7 @@ type copier struct {
 func newChecker(files logFiles, c *raftlog.Copy) (*raftlog.CopyChecker, error) {
 	checker, err := raftlog.NewCopyChecker(files, files.dir(), c)
 	if err == nil {
-		checker.MachineFile = rocketcore.VerifyCompactedFile
+		checker.MachineFile = offline.VerifyCompactedFile
 	}
 	return checker, err
 }

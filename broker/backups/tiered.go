@@ -16,8 +16,8 @@ import (
 	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // Check is how thoroughly tiered objects are checked.
@@ -101,11 +101,11 @@ func (r *TieredReport) Err() error {
 type object struct {
 	name     string
 	minBytes int64
-	ranges   []rocketcore.RemoteRange
+	ranges   []offline.RemoteRange
 }
 
-func groupByObject(ranges []rocketcore.RemoteRange) (objects []*object) {
-	slices.SortFunc(ranges, func(a, b rocketcore.RemoteRange) int {
+func groupByObject(ranges []offline.RemoteRange) (objects []*object) {
+	slices.SortFunc(ranges, func(a, b offline.RemoteRange) int {
 		return cmp.Or(strings.Compare(a.Object, b.Object), bytes.Compare(a.Queue.Topic[:], b.Queue.Topic[:]),
 			cmp.Compare(a.Queue.Number, b.Queue.Number), cmp.Compare(a.From, b.From))
 	})
@@ -207,7 +207,7 @@ func (c *TieredChecker) Run(ctx context.Context, p *Plan, progress func(bytes in
 }
 
 func (c *TieredChecker) verifyOnce(ctx context.Context, p *Plan, o *object) ([]TieredProblem, error) {
-	ranges := slices.DeleteFunc(slices.Clone(o.ranges), func(r rocketcore.RemoteRange) bool {
+	ranges := slices.DeleteFunc(slices.Clone(o.ranges), func(r offline.RemoteRange) bool {
 		return c.intact[rangeID{r.Object, r.Queue, r.From}]
 	})
 	problems, err := p.verifyRanges(ctx, c.Store, ranges)
@@ -225,9 +225,9 @@ func (c *TieredChecker) verifyOnce(ctx context.Context, p *Plan, o *object) ([]T
 
 // verifyRanges verifies ranges of one object.
 func (p *Plan) verifyRanges(
-	ctx context.Context, store objectstore.Store, ranges []rocketcore.RemoteRange,
+	ctx context.Context, store objectstore.Store, ranges []offline.RemoteRange,
 ) (problems []TieredProblem, err error) {
-	damages, err := rocketcore.VerifyRemoteRanges(ctx, store, ranges)
+	damages, err := offline.VerifyRemoteRanges(ctx, store, ranges)
 	for _, d := range damages {
 		problems = append(problems, p.problem(&d.RemoteRange, d.Cause))
 	}
@@ -242,7 +242,7 @@ func (p *Plan) problems(o *object, cause error) (problems []TieredProblem) {
 	return problems
 }
 
-func (p *Plan) problem(r *rocketcore.RemoteRange, cause error) TieredProblem {
+func (p *Plan) problem(r *offline.RemoteRange, cause error) TieredProblem {
 	problem := TieredProblem{
 		Topic: r.Queue.Topic.String(), Partition: r.Queue.Number,
 		First: int64(r.From), Last: int64(max(r.From, r.To-1)),
@@ -270,7 +270,7 @@ func (p *Plan) CopyTiered(ctx context.Context, from, to objectstore.Store, progr
 			continue
 		}
 		data, err := from.Get(ctx, o.name, 0, int(size))
-		if errors.Is(err, rocketcore.ErrObjectCorrupt) || errors.Is(err, objectstore.ErrNotFound) {
+		if errors.Is(err, offline.ErrObjectCorrupt) || errors.Is(err, objectstore.ErrNotFound) {
 			continue
 		}
 		if err == nil {
@@ -313,7 +313,7 @@ func (s *includedStore) Get(ctx context.Context, name string, offset int64, leng
 		return nil
 	})
 	if err != nil && !IsOutage(err) {
-		err = fmt.Errorf("%w: %v", rocketcore.ErrObjectCorrupt, err)
+		err = fmt.Errorf("%w: %v", offline.ErrObjectCorrupt, err)
 	}
 	return data, err
 }

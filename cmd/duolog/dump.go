@@ -16,7 +16,7 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
-	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // A field is one named value of a line.
@@ -111,7 +111,7 @@ func (d *dumper) log(name string) error {
 		},
 	})
 	if err == nil && name != metadataLog {
-		err = rocketcore.InspectCompacted(d.fs, dir, d.records, func(description rocketcore.Description) error {
+		err = offline.InspectCompacted(d.fs, dir, d.records, func(description offline.Description) error {
 			depth := 1
 			if description.Name == "compacted" {
 				depth = 0
@@ -232,7 +232,7 @@ func readable(cmd controller.Command) string {
 }
 
 func (d *dumper) shardCommand(c *raftlog.Applied) {
-	described, err := rocketcore.DescribeCommand(c.Kind, c.Version, c.Head, c.Body, d.records)
+	described, err := offline.DescribeCommand(c.Kind, c.Version, c.Head, c.Body, d.records)
 	if err != nil {
 		d.out.line("    command", field{"kind", c.Kind}, field{"version", c.Version},
 			field{"bytes", len(c.Head) + len(c.Body)}, field{"error", err.Error()})
@@ -242,7 +242,7 @@ func (d *dumper) shardCommand(c *raftlog.Applied) {
 }
 
 // described prints a decoded engine structure, with its parts indented below it.
-func (d *dumper) described(depth int, description rocketcore.Description) {
+func (d *dumper) described(depth int, description offline.Description) {
 	var fields []field
 	for _, f := range description.Fields {
 		fields = append(fields, field{f.Name, f.Value})
@@ -256,7 +256,7 @@ func (d *dumper) described(depth int, description rocketcore.Description) {
 // indexOf prints the index files of a shard.
 func (d *dumper) indexOf(name, dir string) error {
 	d.out.line("index of " + name)
-	return rocketcore.InspectIndex(d.fs, dir, func(description rocketcore.Description) error {
+	return offline.InspectIndex(d.fs, dir, func(description offline.Description) error {
 		d.described(1, description)
 		return d.out.err
 	})
@@ -274,7 +274,7 @@ func (d *dumper) checkpointOf(name, dir string) error {
 			if len(key) > 0 && image.Kind(key[0]) == image.KindUser {
 				value = nil // hide credentials in an unknown format
 			}
-		} else if described, err := rocketcore.DescribeRecord(key, value); err == nil {
+		} else if described, err := offline.DescribeRecord(key, value); err == nil {
 			d.described(1, described)
 			return d.out.err
 		}

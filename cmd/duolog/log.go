@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/raftlog"
-	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // logs holds the state shared by the log subcommands, which work on the data directory of a stopped node.
@@ -219,7 +219,7 @@ func (l *logs) verifyCompacted(out *printer, name string, files int) (int, error
 	if files == 0 {
 		return 0, nil
 	}
-	r, err := rocketcore.VerifyCompacted(l.fs, path.Join(l.dataDir, name))
+	r, err := offline.VerifyCompacted(l.fs, path.Join(l.dataDir, name))
 	if err != nil {
 		return 0, fmt.Errorf("compacted queues: %w", err)
 	}
@@ -235,7 +235,7 @@ func (l *logs) verifyCompacted(out *printer, name string, files int) (int, error
 // verifyIndex compares a shard's index files with its log. Index files are derived data: a corrupt one is rebuilt at
 // the next start.
 func (l *logs) verifyIndex(out *printer, name string) (int, error) {
-	r, err := rocketcore.VerifyIndex(l.fs, path.Join(l.dataDir, name))
+	r, err := offline.VerifyIndex(l.fs, path.Join(l.dataDir, name))
 	if err != nil {
 		return 0, fmt.Errorf("index: %w", err)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
-	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // corruptDir is the subdirectory of the data directory in which a repair keeps the replaced files. Nodes never read it.
@@ -150,10 +150,10 @@ func (r *repair) run(out writer, names []string) (err error) {
 	return fmt.Errorf("%s cannot be repaired", count(failed, "log"))
 }
 
-func (r *repair) plan(staged *vfs.Staged, name string) (plan rocketcore.SalvageReport, err error) {
+func (r *repair) plan(staged *vfs.Staged, name string) (plan offline.SalvageReport, err error) {
 	dir := path.Join(r.dataDir, name)
 	if name != metadataLog {
-		return rocketcore.Salvage(staged, dir, r.options)
+		return offline.Salvage(staged, dir, r.options)
 	}
 	plan.Notes, err = raftlog.Salvage(raftlog.SalvageConfig{FS: staged, Dir: dir, SalvageOptions: r.options})
 	return plan, err
@@ -172,7 +172,7 @@ func repairAdvice(err error) string {
 	return reason + ". Restore a backup (duolog restore)"
 }
 
-func (p *repairReport) add(dataDir, name string, staged *vfs.Staged, plan *rocketcore.SalvageReport,
+func (p *repairReport) add(dataDir, name string, staged *vfs.Staged, plan *offline.SalvageReport,
 	topics *image.Image) {
 	if len(staged.Changes()) == 0 {
 		return

@@ -13,7 +13,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/faults"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
-	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/offline"
 )
 
 // scrubInterval lets a simulation see a few passes of the scrubber.
@@ -311,8 +311,8 @@ func (r corruptLog) problem() error {
 	report, err := raftlog.Verify(fs, r.dir)
 	problems := report.Problems
 	if err == nil && len(problems) == 0 && r.dir != "data/metadata" {
-		var index rocketcore.IndexReport
-		index, err = rocketcore.VerifyIndex(fs, r.dir)
+		var index offline.IndexReport
+		index, err = offline.VerifyIndex(fs, r.dir)
 		problems = index.Problems
 	}
 	if len(problems) > 0 {

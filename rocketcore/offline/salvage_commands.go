@@ -1,4 +1,4 @@
-package rocketcore
+package offline
 
 import (
 	"cmp"
@@ -245,7 +245,7 @@ func (s *salvager) delivery(rows []row) func(int) raftlog.Command {
 		})
 	}
 	if rows[0].ref.Due == state.PreparedDue {
-		return fixed(&state.Decide{Outcome: OutcomeCommit, Queues: queues, Batches: batches})
+		return fixed(&state.Decide{Outcome: state.OutcomeCommit, Queues: queues, Batches: batches})
 	}
 	return fixed(&state.Recall{Deliver: true, Queues: queues, Batches: batches})
 }

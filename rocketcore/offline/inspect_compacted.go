@@ -1,4 +1,4 @@
-package rocketcore
+package offline
 
 import (
 	"fmt"
@@ -109,7 +109,7 @@ func verifyCompactedFile(fs vfs.FS, name string, uid raftlog.UID) (parts []compa
 		a, err := state.ReadAppend(b.Append)
 		if err == nil {
 			if reason := state.Corruption(a.Batch, b.Records); reason != "" {
-				err = &CorruptError{File: name, Reason: reason}
+				err = &state.CorruptError{File: name, Reason: reason}
 			}
 		}
 		if err != nil {

@@ -1,4 +1,4 @@
-package rocketcore
+package offline
 
 import (
 	"errors"
@@ -19,7 +19,7 @@ type Description = state.Description
 type Field = state.Field
 
 // DescribeCommand decodes a command of a shard's log, including its records if records is true. An error means that the
-// command cannot be decoded; every replica applied it with the result ErrUndecodable.
+// command cannot be decoded; every replica applied it with the result rocketcore.ErrUndecodable.
 func DescribeCommand(kind, version uint8, head, body []byte, records bool) (Description, error) {
 	return state.Describe(kind, version, head, body, records)
 }

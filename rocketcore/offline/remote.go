@@ -1,4 +1,4 @@
-package rocketcore
+package offline
 
 import (
 	"cmp"

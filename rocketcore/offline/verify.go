@@ -1,4 +1,4 @@
-package rocketcore
+package offline
 
 import (
 	"cmp"
@@ -140,7 +140,7 @@ func (v *indexVerifier) begin(sequence uint64) {
 			if last, ok := v.ends[r.Queue]; ok && live && (r.Base != last.End || r.Before != last.Before+last.Bytes) {
 				v.problem(fmt.Errorf("%s: queue %d continues at offset %d and byte %d, but ended at %d and %d: %w",
 					n.File(v.dir),
-					r.Queue, r.Base, r.Before, last.End, last.Before+last.Bytes, ErrCorrupt))
+					r.Queue, r.Base, r.Before, last.End, last.Before+last.Bytes, raftlog.ErrCorrupt))
 			}
 			v.ends[r.Queue] = r
 		},
@@ -206,7 +206,7 @@ func (v *indexVerifier) reference(n index.Name, r *index.Ref) {
 	if !ok || e.queue != r.Queue || e.Base != r.Base || e.Count != int(r.Count) {
 		v.problem(fmt.Errorf("%s: the reference at %s is for offset %d of queue %d, the entry there is %+v: %w",
 			n.File(v.dir),
-			message.Position(r.At), r.Base, r.Queue, e, ErrCorrupt))
+			message.Position(r.At), r.Base, r.Queue, e, raftlog.ErrCorrupt))
 		return
 	}
 	delete(v.references, r.At)
@@ -237,7 +237,7 @@ func (v *indexVerifier) compare(e *indexed, f *storedEntry, b *state.Batch) {
 	}
 	key, live := v.keys[e.queue]
 	if e.Entry != want || live && key != cmd.Queue {
-		v.problem(&CorruptError{
+		v.problem(&state.CorruptError{
 			File: f.file, Position: int64(b.Location.Offset),
 			Reason: fmt.Sprintf("the index has %+v of queue %d for a batch of queue %s with %+v", e.Entry, e.queue,
 				cmd.Queue, want),
@@ -254,12 +254,12 @@ func (v *indexVerifier) end() {
 	}
 	for at, e := range v.references {
 		v.problem(fmt.Errorf("%s: queue %d has an entry for offset %d at %s without a reference row: %w",
-			index.Name{Number: v.sequence}.File(v.dir), e.queue, e.Base, message.Position(at), ErrCorrupt))
+			index.Name{Number: v.sequence}.File(v.dir), e.queue, e.Base, message.Position(at), raftlog.ErrCorrupt))
 	}
 	for offset, e := range v.left {
 		v.problem(
 			fmt.Errorf("%s: queue %d has an entry for offset %d at byte %d of segment %d, but no batch is there: %w",
-				index.Name{Number: v.sequence}.File(v.dir), e.queue, e.Base, offset, v.sequence, ErrCorrupt))
+				index.Name{Number: v.sequence}.File(v.dir), e.queue, e.Base, offset, v.sequence, raftlog.ErrCorrupt))
 	}
 }
 
@@ -272,8 +272,8 @@ type segmentKeys struct {
 	bound int
 }
 
-// oldRecordKeys is the bound for files that do not store one.
-const oldRecordKeys = 128
+// OldRecordKeys is the number of keys indexed per record in key index files that do not store that bound.
+const OldRecordKeys = 128
 
 type keyAt struct {
 	high uint32
@@ -288,7 +288,7 @@ func (v *indexVerifier) openKeys(sequence uint64) *segmentKeys {
 	}
 	k := &segmentKeys{file: n.File(dir), uid: v.uid, rows: map[keyAt]bool{}}
 	err := index.Inspect(v.fs, dir, v.uid, n, index.Inspector{
-		Header: func(h index.Header) { k.bound = int(cmp.Or(h.Origin, oldRecordKeys)) },
+		Header: func(h index.Header) { k.bound = int(cmp.Or(h.Origin, OldRecordKeys)) },
 		Key:    func(r index.KeyRow) { k.rows[keyAt{uint32(r.Key >> 32), r.At}] = true },
 	})
 	v.report.KeyFiles++
@@ -309,7 +309,7 @@ func (k *segmentKeys) lack(cmd *state.Append, at uint64) (missing error) {
 	_ = cmd.Batch.EachKey(message.Limits{}, func(key []byte, nth int) { // an undecodable batch has no keys
 		if nth < k.bound && !k.rows[keyAt{uint32(seed.Hash(key) >> 32), at}] {
 			missing = fmt.Errorf("%s: key %q of the batch at %s is missing: %w", k.file, key, message.Position(at),
-				ErrCorrupt)
+				raftlog.ErrCorrupt)
 		}
 	})
 	return missing

@@ -1,4 +1,4 @@
-package rocketcore
+package offline
 
 import (
 	"cmp"
@@ -96,7 +96,7 @@ type hiddenLoss struct {
 
 // Restore loads the checkpoint's state and pieces of the index.
 func (s *salvager) Restore(c raftlog.Checkpoint) error {
-	s.state = state.New(InjectedFaults{})
+	s.state = state.New(state.Faults{})
 	s.covered = uint64(c.Index())
 	s.state.Applied, s.state.Numbers.Known = s.covered, func() bool { return true }
 	err := c.Records(func(key, value []byte) error {
