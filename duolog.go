@@ -61,16 +61,20 @@ type Broker struct {
 // was written by a newer version, or if ctx is done.
 func Open(ctx context.Context, o Options) (*Broker, error) {
 	options := config.Options{
-		DataDir: o.Dir, Partitions: int32(cmp.Or(o.Partitions, defaultPartitions)), MaxMessageBytes: o.MaxMessageBytes,
-		NoKafkaAutoCreate: o.NoAutoCreate, NoRocketMQAutoCreate: o.NoAutoCreate,
-		Listeners: config.DefaultListeners(), DrainTimeout: drain, Version: "embedded", Logger: o.Logger,
+		DataDir: o.Dir, Listeners: config.DefaultListeners(), DrainTimeout: drain, Version: "embedded",
+		Logger: o.Logger,
+		Topics: config.TopicOptions{
+			Partitions: int32(cmp.Or(o.Partitions, defaultPartitions)), MaxMessageBytes: o.MaxMessageBytes,
+		},
+		Kafka:    config.KafkaOptions{NoAutoCreate: o.NoAutoCreate},
+		RocketMQ: config.RocketMQOptions{NoAutoCreate: o.NoAutoCreate},
 	}
 	for i := range options.Listeners {
 		options.Listeners[i].Port = 0
 	}
-	options.Groups.InitialRebalanceDelay = -1 // tests should not wait for more members
+	options.Kafka.Groups.InitialRebalanceDelay = -1 // tests should not wait for more members
 	if o.Dir == "" {
-		options.FS, options.SegmentBytes = vfs.NewMemory(), max(memorySegment, int64(4*o.MaxMessageBytes))
+		options.FS, options.Storage.SegmentBytes = vfs.NewMemory(), max(memorySegment, int64(4*o.MaxMessageBytes))
 	}
 	if o.Logger == nil {
 		options.Logger = slog.New(slog.DiscardHandler)

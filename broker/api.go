@@ -119,7 +119,7 @@ func (a *API) authorizeCluster(c route.Caller, o image.Operation) error {
 // ConsoleURL returns the URL of the web console, or "" if the node does not serve it.
 func (b *Broker) ConsoleURL() string {
 	d := b.listener(config.HTTP)
-	access := b.now().APIAccess
+	access := b.now().HTTP.APIAccess
 	if d == nil || b.api == nil || !b.isBroker() || access == config.AccessOff {
 		return ""
 	}

@@ -14,11 +14,11 @@ func (a *API) Admit(r *http.Request) (route.Caller, error) {
 	switch {
 	case !a.ready.Load():
 		return route.Caller{}, fmt.Errorf("%w: the node is starting or stopping", ErrNotReady)
-	case o.APIAccess == config.AccessOff:
+	case o.HTTP.APIAccess == config.AccessOff:
 		return route.Caller{}, fmt.Errorf("%w: http.api.access is off", ErrAPIClosed)
 	case !apiAllowsSource(o, r):
 		advice := "run duolog config set http.api.access=login to allow authenticated users"
-		if !o.Permissions.On && len(o.KafkaLogins()) == 0 && !o.Signatures.Required {
+		if !o.Security.Permissions.On && len(o.KafkaLogins()) == 0 && !o.Security.Signatures.Required {
 			advice += ", or set http.api.access=open to allow any client that can reach this port"
 		}
 		return route.Caller{}, fmt.Errorf("%w to remote clients, including a container's host: %s", ErrAPIClosed,
@@ -35,14 +35,14 @@ func (a *API) Admit(r *http.Request) (route.Caller, error) {
 
 // apiAllowsSource reports whether http.api.access allows the request's source address.
 func apiAllowsSource(o *config.Options, r *http.Request) bool {
-	return o.APIAccess != config.AccessOff && (o.APIAccess != config.AccessLocal || isLocal(r))
+	return o.HTTP.APIAccess != config.AccessOff && (o.HTTP.APIAccess != config.AccessLocal || isLocal(r))
 }
 
 // LoginRequired reports whether anonymous callers are rejected.
 func (a *API) LoginRequired(r *http.Request) bool {
 	o := a.b.now()
-	return o.APIAccess != config.AccessOpen &&
-		(o.APIAccess != config.AccessLocal || o.LoginRequired(listenerOf(r).Listener))
+	return o.HTTP.APIAccess != config.AccessOpen &&
+		(o.HTTP.APIAccess != config.AccessLocal || o.LoginRequired(listenerOf(r).Listener))
 }
 
 // isLocal reports whether a request originates on this machine. Requests forwarded by a local proxy, such as a sidecar,

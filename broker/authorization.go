@@ -23,7 +23,7 @@ import (
 // newAuthorizer creates the authorizer shared by all client listeners.
 func newAuthorizer(b *Broker) *authorizer.Authorizer {
 	a := authorizer.New(authorizer.Options{Now: b.opts.Now, Logger: b.log, Metrics: b.metrics})
-	p := b.opts.Permissions
+	p := b.opts.Security.Permissions
 	super := authorizer.ParsePrincipals(p.SuperUsers)
 	a.Configure(authorizer.Settings{On: p.On, SuperUsers: super, AllowWithoutRules: p.AllowWithoutRules})
 	if p.On && len(super) == 0 && !p.AllowWithoutRules {

@@ -33,9 +33,9 @@ func (b *Broker) discovery() func(context.Context) (kraft.Discovery, error) {
 		return func(context.Context) (kraft.Discovery, error) { return kraft.Discovery{}, fmt.Errorf(format, args...) }
 	}
 	o := &b.opts
-	if len(o.Voters) > 0 {
-		for _, address := range o.Bootstrap {
-			if !slices.ContainsFunc(o.Voters, func(v config.Voter) bool {
+	if len(o.Cluster.Voters) > 0 {
+		for _, address := range o.Cluster.Bootstrap {
+			if !slices.ContainsFunc(o.Cluster.Voters, func(v config.Voter) bool {
 				return strings.EqualFold(v.Address, address)
 			}) {
 				return never("controller.quorum.bootstrap.servers lists %s, but controller.quorum.voters does not: "+
@@ -45,7 +45,7 @@ func (b *Broker) discovery() func(context.Context) (kraft.Discovery, error) {
 		return nil
 	}
 	switch {
-	case len(o.Bootstrap) == 0:
+	case len(o.Cluster.Bootstrap) == 0:
 		return nil
 	case b.peers == nil:
 		return never("controller.quorum.bootstrap.servers is set, but listeners has no %s listener for connections "+
@@ -63,9 +63,9 @@ type probeResult struct {
 
 // probe queries the identity at every bootstrap address and records each node's address.
 func (p *peers) probe(ctx context.Context) []probeResult {
-	all := make([]probeResult, len(p.b.opts.Bootstrap))
+	all := make([]probeResult, len(p.b.opts.Cluster.Bootstrap))
 	var wg sync.WaitGroup
-	for i, address := range p.b.opts.Bootstrap {
+	for i, address := range p.b.opts.Cluster.Bootstrap {
 		wg.Go(func() {
 			identity, err := p.mesh.Identify(ctx, address)
 			all[i] = probeResult{address, identity, err}
@@ -118,7 +118,7 @@ func (p *peers) discover(ctx context.Context) (d kraft.Discovery, err error) {
 	if _, listed := at[self.Node]; listed && p.b.opts.Role == image.BrokerRole {
 		missing = append(missing,
 			fmt.Sprintf("node %d has process.roles=broker and cannot vote: list only controllers", self.Node))
-	} else if listed && len(p.b.opts.Bootstrap) == 1 {
+	} else if listed && len(p.b.opts.Cluster.Bootstrap) == 1 {
 		missing = append(missing, p.singleNodeBlockers()...)
 	}
 	d.Missing = strings.Join(missing, "; ")
@@ -131,7 +131,7 @@ func (p *peers) singleNodeBlockers() []string {
 	p.mu.RLock()
 	caller := p.caller
 	p.mu.RUnlock()
-	address := p.b.opts.Bootstrap[0]
+	address := p.b.opts.Cluster.Bootstrap[0]
 	switch {
 	case caller.Cluster != "":
 		return []string{
@@ -160,7 +160,7 @@ func (p *peers) checkClusterIDs(ctx context.Context) {
 	responded := map[string]bool{}
 	p.warnOtherClusters(ctx, responded)
 	for range ticks.Every(ctx, compareInterval) {
-		if len(responded) == len(p.b.opts.Bootstrap) {
+		if len(responded) == len(p.b.opts.Cluster.Bootstrap) {
 			return
 		}
 		p.warnOtherClusters(ctx, responded)
@@ -192,7 +192,7 @@ const (
 // whole cluster restarts at addresses other than the registered ones.
 func (p *peers) bootstrapAddress(node int32) (address string, known bool) {
 	p.mu.Lock()
-	again := len(p.b.opts.Bootstrap) > 0 && time.Since(p.lastProbe) > probeInterval
+	again := len(p.b.opts.Cluster.Bootstrap) > 0 && time.Since(p.lastProbe) > probeInterval
 	if again {
 		p.lastProbe = time.Now()
 	}

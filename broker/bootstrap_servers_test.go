@@ -19,16 +19,16 @@ import (
 func byAddress(all []config.Options, indexes ...int) {
 	var addresses []string
 	for _, i := range indexes {
-		addresses = append(addresses, all[i].Voters[i].Address)
+		addresses = append(addresses, all[i].Cluster.Voters[i].Address)
 	}
 	for i := range all {
-		all[i].Bootstrap = addresses
+		all[i].Cluster.Bootstrap = addresses
 	}
 }
 
 func withoutVoters(all []config.Options) {
 	for i := range all {
-		all[i].Voters = nil
+		all[i].Cluster.Voters = nil
 	}
 }
 
@@ -37,8 +37,9 @@ func withoutVoters(all []config.Options) {
 func TestBootstrapByAddress(t *testing.T) {
 	all := someNodes(t, 4)
 	byAddress(all, 2, 0, 1)
-	all[1].Bootstrap = []string{all[0].Voters[0].Address, all[1].Voters[1].Address, all[2].Voters[2].Address}
-	all[3].Bootstrap = all[3].Bootstrap[:1]
+	all[1].Cluster.Bootstrap = []string{all[0].Cluster.Voters[0].Address, all[1].Cluster.Voters[1].Address,
+		all[2].Cluster.Voters[2].Address}
+	all[3].Cluster.Bootstrap = all[3].Cluster.Bootstrap[:1]
 	withoutVoters(all)
 	nodes := openTogether(t, all[:3])
 	if q := (node{nodes[0]}).Quorum(); len(q.Voters) != 3 {
@@ -75,14 +76,14 @@ func TestExpectedNodeDoesNotBootstrapAlone(t *testing.T) {
 func TestSeparateClustersAreReported(t *testing.T) {
 	all := someNodes(t, 2)
 	for i := range all {
-		all[i].Voters = all[i].Voters[i : i+1]
+		all[i].Cluster.Voters = all[i].Cluster.Voters[i : i+1]
 		must.OK(t, open(t, all[i]).Close())
 	}
-	addresses := []string{all[0].Voters[0].Address, all[1].Voters[0].Address}
+	addresses := []string{all[0].Cluster.Voters[0].Address, all[1].Cluster.Voters[0].Address}
 	withoutVoters(all)
 	text := &logtext.Text{}
 	for i := range all {
-		all[i].Bootstrap, all[i].Logger = addresses, slog.New(slog.NewTextHandler(text, nil))
+		all[i].Cluster.Bootstrap, all[i].Logger = addresses, slog.New(slog.NewTextHandler(text, nil))
 		open(t, all[i])
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -128,11 +129,11 @@ func awaitLogMessage(t *testing.T, o config.Options, msg string) {
 func TestBlockedBootstrapIsExplained(t *testing.T) {
 	all := someNodes(t, 2)
 	byAddress(all, 0, 1)
-	own, other := all[0].Voters[0], all[1].Voters[1].Address
+	own, other := all[0].Cluster.Voters[0], all[1].Cluster.Voters[1].Address
 	waits := func(msg string, change func(o *config.Options)) {
 		t.Helper()
 		o := all[0]
-		o.FS, o.Voters = vfs.NewMemory(), nil
+		o.FS, o.Cluster.Voters = vfs.NewMemory(), nil
 		change(&o)
 		awaitLogMessage(t, o, msg)
 	}
@@ -141,10 +142,10 @@ func TestBlockedBootstrapIsExplained(t *testing.T) {
 	_, port, err := net.SplitHostPort(own.Address)
 	must.OK(t, err)
 	waits("both resolve to node 1: list each node once", func(o *config.Options) {
-		o.Bootstrap = []string{own.Address, "localhost:" + port}
+		o.Cluster.Bootstrap = []string{own.Address, "localhost:" + port}
 	})
 	waits("cannot vote: list only controllers", func(o *config.Options) {
-		o.Role, o.Bootstrap = image.BrokerRole, []string{own.Address}
+		o.Role, o.Cluster.Bootstrap = image.BrokerRole, []string{own.Address}
 	})
 	fails := func(msg string, change func(o *config.Options)) {
 		t.Helper()
@@ -159,14 +160,14 @@ func TestBlockedBootstrapIsExplained(t *testing.T) {
 		}
 	}
 	fails("but controller.quorum.voters does not", func(o *config.Options) {
-		o.Voters, o.Bootstrap = []config.Voter{own}, []string{other}
+		o.Cluster.Voters, o.Cluster.Bootstrap = []config.Voter{own}, []string{other}
 	})
 	fails("listeners has no CONTROLLER listener",
-		func(o *config.Options) { o.Voters, o.Listeners = nil, o.Listeners[:4] })
+		func(o *config.Options) { o.Cluster.Voters, o.Listeners = nil, o.Listeners[:4] })
 	twin := all[1]
-	twin.NodeID, twin.Voters, twin.Bootstrap = 1, nil, []string{other}
+	twin.NodeID, twin.Cluster.Voters, twin.Cluster.Bootstrap = 1, nil, []string{other}
 	open(t, twin)
-	fails("the node at "+other+" is also node 1", func(o *config.Options) { o.Voters = nil })
+	fails("the node at "+other+" is also node 1", func(o *config.Options) { o.Cluster.Voters = nil })
 }
 
 // If both lists agree, the voter ids apply and a single node starts immediately.

@@ -266,7 +266,7 @@ func (b *Broker) open(ctx context.Context) error {
 		b.run(b.shards.observe)
 		b.run(b.shards.discardDiverged)
 		b.run(b.peers.warnIfWeaker)
-		if len(b.opts.Bootstrap) > 0 {
+		if len(b.opts.Cluster.Bootstrap) > 0 {
 			b.run(b.peers.checkClusterIDs)
 		}
 	}
@@ -320,11 +320,11 @@ func (b *Broker) awaitShards(ctx context.Context) error {
 func (b *Broker) quorum() kraft.Config {
 	c := kraft.Config{
 		FS: b.opts.FS, Dir: b.opts.DataDir, NodeID: image.NodeID(b.opts.NodeID), Rack: b.opts.Rack, Role: b.opts.Role,
-		ClusterID: b.opts.ClusterID, NewClusterID: b.opts.NewClusterID, Previous: b.dirs.previous(),
+		ClusterID: b.opts.Cluster.ID, NewClusterID: b.opts.Cluster.NewID, Previous: b.dirs.previous(),
 		Logger:  b.log,
 		Metrics: b.metrics.Labeled("log", "metadata"),
 	}
-	c.Options.Log.Now, c.Options.ShardsPerNode = b.opts.Now, b.opts.ShardsPerNode
+	c.Options.Log.Now, c.Options.ShardsPerNode = b.opts.Now, b.opts.Placement.ShardsPerNode
 	c.Options.Log.Integrity = b.integrity
 	c.Options.Log.Space, c.Options.Log.UseReserve = b.disk.monitor, true
 	dataDir := b.dirs.all[0]
@@ -332,7 +332,7 @@ func (b *Broker) quorum() kraft.Config {
 	if b.peers != nil {
 		c.Network, c.Address = b.peers, b.peerAddress()
 	}
-	for _, v := range b.opts.Voters {
+	for _, v := range b.opts.Cluster.Voters {
 		c.Voters = append(c.Voters, image.NodeID(v.NodeID))
 	}
 	slices.Sort(c.Voters)

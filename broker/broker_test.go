@@ -24,8 +24,9 @@ func TestMain(m *testing.M) { leaks.TestMain(m) }
 // testOptions returns the options of a node on free ports with its files in fs.
 func testOptions(fs vfs.FS) config.Options {
 	o := config.Options{
-		FS: fs, DataDir: "data", SegmentBytes: 12 << 20, Logger: slog.New(slog.DiscardHandler),
+		FS: fs, DataDir: "data", Logger: slog.New(slog.DiscardHandler),
 		Listeners: config.DefaultListeners(), MemoryBytes: 64 << 20,
+		Storage: config.StorageOptions{SegmentBytes: 12 << 20},
 	}
 	for i := range o.Listeners {
 		o.Listeners[i].Port = 0
@@ -89,7 +90,7 @@ func TestQueuesFollowTheMetadata(t *testing.T) {
 		t.Error(err)
 	}
 	other := ensure(t, b, "payments", -1)
-	if len(other.Queues) != int(b.opts.Partitions) {
+	if len(other.Queues) != int(b.opts.Topics.Partitions) {
 		t.Errorf("a topic without a number has %d queues", len(other.Queues))
 	}
 	must.OK(t, controller.DeleteTopic(testContext(t), n, "payments", ""))
@@ -203,12 +204,12 @@ func TestFullDiskRejectsWrites(t *testing.T) {
 // A topic's retention configs override the node's.
 func TestRetentionFollowsTheImage(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
-	o.RetentionTime, o.RetentionBytes = time.Hour, 1000
+	o.Topics.RetentionTime, o.Topics.RetentionBytes = time.Hour, 1000
 	b := open(t, o)
 	topic := ensure(t, b, "orders", 1)
 	policy := func() rocketcore.RetentionPolicy { return b.shards.retention(0, queue(topic, 0)) }
 	const week = 7 * 24 * time.Hour
-	if p := policy(); p.MaxAge != time.Hour || p.MaxBytes != 1000 || p.SegmentBytes != o.SegmentBytes ||
+	if p := policy(); p.MaxAge != time.Hour || p.MaxBytes != 1000 || p.SegmentBytes != o.Storage.SegmentBytes ||
 		p.SegmentAge != week {
 		t.Errorf("the node's: %+v", p)
 	}

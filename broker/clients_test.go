@@ -185,7 +185,7 @@ func (c *rocketClient) members(group string, want string) {
 func TestClientsOfSeveralNodes(t *testing.T) {
 	options := threeNodes(t)
 	for i := range options {
-		options[i].Transactions = config.Transactions{
+		options[i].RocketMQ.Transactions = config.Transactions{
 			Timeout: 20 * time.Millisecond, Interval: 50 * time.Millisecond, Checks: 1000,
 		}
 	}

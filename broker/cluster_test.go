@@ -34,8 +34,8 @@ func someNodes(t *testing.T, count int) []config.Options {
 	var all []config.Options
 	for _, v := range voters {
 		o := testOptions(vfs.NewMemory())
-		o.NodeID, o.Voters, o.DrainTimeout = v.NodeID, voters, time.Second
-		o.ShutdownForwarding = -1
+		o.NodeID, o.Cluster.Voters, o.DrainTimeout = v.NodeID, voters, time.Second
+		o.RocketMQ.ShutdownForwarding = -1
 		host, port, _ := net.SplitHostPort(v.Address)
 		var number int
 		if _, err := fmt.Sscan(port, &number); err != nil {
@@ -154,7 +154,7 @@ func TestReplicaWithLostTailIsRecreated(t *testing.T) {
 	options := threeNodes(t)
 	disk := vfs.NewFault(3)
 	for i := range options {
-		options[i].AsyncFlush = true
+		options[i].Storage.AsyncFlush = true
 	}
 	options[2].FS = disk
 	nodes := openTogether(t, options)

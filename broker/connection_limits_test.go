@@ -66,7 +66,7 @@ func TestIdleConnectionsLeaveReserve(t *testing.T) {
 			config.Listener{Name: "REGISTRY", Protocol: config.Registry, Host: "127.0.0.1"},
 			config.Listener{Name: "MQTT", Protocol: config.MQTT, Host: "127.0.0.1"},
 			config.Listener{Name: "MQTT_WS", Protocol: config.MQTT, Host: "127.0.0.1", WebSocket: true})
-		o.ShardsPerNode, o.Logger = 2, slog.New(slog.NewTextHandler(log, nil))
+		o.Placement.ShardsPerNode, o.Logger = 2, slog.New(slog.NewTextHandler(log, nil))
 		o.DescriptorLimit = func() int { return int(limit.Load()) }
 		b := open(t, o)
 
@@ -97,7 +97,7 @@ func TestIdleConnectionsLeaveReserve(t *testing.T) {
 
 		// A node joins, and its connections survive further idle ones.
 		second := nodeAt(network, vfs.NewMemory(), 2, 9002, voterAt(1, 9001))
-		second.ShardsPerNode = 2
+		second.Placement.ShardsPerNode = 2
 		peer := open(t, second)
 		leak(t, network, "127.0.0.1:9001", 100, &leaked)
 		_, err := peer.peers.mesh.Call(t.Context(), 1, serviceNodes, false, nil)

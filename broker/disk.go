@@ -46,7 +46,8 @@ func newDiskWatch(ctx context.Context, o config.Options, dir string, now func() 
 	d.reclaimable.Store(-1)
 	d.monitor = diskspace.New(ctx, o.FS, dir, func() diskspace.Limits {
 		o := now()
-		return diskspace.Limits{LowPercent: o.LowWatermark(), HighPercent: o.DiskWatermark, Reserve: o.DiskReserve}
+		return diskspace.Limits{LowPercent: o.LowWatermark(), HighPercent: o.Storage.DiskWatermark,
+			Reserve: o.Storage.DiskReserve}
 	})
 	d.measure()
 	return d

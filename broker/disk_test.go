@@ -49,7 +49,7 @@ func TestWritesStopAtTheWatermark(t *testing.T) {
 	fs := &spaceFS{free: 50}
 	d := newDiskWatch(t.Context(),
 		config.Options{FS: fs, DataDir: "d", Logger: slog.New(slog.NewTextHandler(&text, nil))},
-		"d", func() *config.Options { return &config.Options{DiskWatermark: 95} })
+		"d", func() *config.Options { return &config.Options{Storage: config.StorageOptions{DiskWatermark: 95}} })
 	steps := []struct {
 		free    uint64
 		err     error
@@ -92,7 +92,7 @@ func TestNearlyFullDiskIsCleaned(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		fs := &spaceFS{free: 50}
 		d := newDiskWatch(t.Context(), config.Options{FS: fs, DataDir: "d", Logger: slog.New(slog.DiscardHandler)},
-			"d", func() *config.Options { return &config.Options{DiskWatermark: 95} })
+			"d", func() *config.Options { return &config.Options{Storage: config.StorageOptions{DiskWatermark: 95}} })
 		rounds := 0
 		clean := func(context.Context, *diskWatch) (int64, bool) {
 			if d.monitor.State().Level == diskspace.Normal {
@@ -125,8 +125,8 @@ func TestNearlyFullDiskIsCleaned(t *testing.T) {
 
 func TestReserveRejectsWritesBelowWatermark(t *testing.T) {
 	o := config.Options{
-		FS: &spaceFS{free: 20}, DataDir: "d", Logger: slog.New(slog.DiscardHandler), DiskWatermark: 95,
-		DiskReserve: 30 << 30,
+		FS: &spaceFS{free: 20}, DataDir: "d", Logger: slog.New(slog.DiscardHandler),
+		Storage: config.StorageOptions{DiskWatermark: 95, DiskReserve: 30 << 30},
 	}
 	err := newDiskWatch(t.Context(), o, "d", func() *config.Options { return &o }).full()
 	if !errors.Is(err, rocketcore.ErrDiskFull) ||

@@ -52,7 +52,7 @@ func (s *shards) reportUsage(show metrics.Show) {
 	}
 	show(diskData, float64(data))
 	usage := s.usage(s.b.ctx)
-	for _, u := range usage[:min(len(usage), largestTopics, max(s.b.now().MetricsTopics, 0))] {
+	for _, u := range usage[:min(len(usage), largestTopics, max(s.b.now().Monitoring.MetricsTopics, 0))] {
 		show(diskTopic, float64(u.bytes), u.topic, u.kind)
 	}
 }

@@ -94,7 +94,7 @@ func (v *verdict) pass() (ended stats.Problem, ok bool) {
 
 // recordFitness updates a verdict with the result of a check, and logs changes. p has no cause if the check passed.
 func (b *Broker) recordFitness(v *verdict, p stats.Problem, measurement string) {
-	if p.Cause == "" || b.opts.FitnessFaults.AlwaysFit {
+	if p.Cause == "" || b.opts.Faults.Fitness.AlwaysFit {
 		if ended, ok := v.pass(); ok {
 			b.log.Info("node has recovered, and leads again after a probation period", "node", b.id(),
 				"cause", ended.Cause, "probation", v.state().probation.Round(time.Second))

@@ -119,7 +119,7 @@ func (p *peers) replicaReport(log []byte) fitnessReport {
 	dir := p.b.dirOf(log)
 	state := p.b.fitness(dir)
 	report := fitnessReport{SyncTime: dir.fitness.highEstimate()}
-	report.Probation = state.probation > 0 && !p.b.opts.FitnessFaults.NoProbation
+	report.Probation = state.probation > 0 && !p.b.opts.Faults.Fitness.NoProbation
 	phase, failure := p.b.health.state()
 	switch {
 	case phase != "":

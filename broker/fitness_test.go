@@ -36,7 +36,8 @@ func virtualNodes(t *testing.T, count, voters int, change func(o *config.Options
 		o := testOptions(disks[i])
 		o.NodeID, o.Network = int32(i+1), network
 		for v := range voters {
-			o.Voters = append(o.Voters, config.Voter{NodeID: int32(v + 1), Address: fmt.Sprint("127.0.0.1:", 9001+v)})
+			o.Cluster.Voters = append(o.Cluster.Voters,
+				config.Voter{NodeID: int32(v + 1), Address: fmt.Sprint("127.0.0.1:", 9001+v)})
 		}
 		if voters > 0 {
 			o.Listeners = append(o.Listeners,

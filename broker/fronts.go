@@ -34,7 +34,7 @@ type fronts struct {
 
 // newFronts creates the service layer and the fronts. They access the rest of the broker through node.
 func newFronts(b *Broker) (_ *fronts, err error) {
-	keys, err := b.opts.Signatures.Keys(b.opts.FS)
+	keys, err := b.opts.Security.Signatures.Keys(b.opts.FS)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 		return nil, err
 	}
 	f := &fronts{service: s, clients: clients.New(s, b.shardOf), registry: registry.New(s)}
-	s.Coordinators.AfterMoveStep, s.Moves.AfterStep = b.opts.AfterMoveStep, b.opts.AfterMoveStep
+	s.Coordinators.AfterMoveStep, s.Moves.AfterStep = b.opts.Faults.AfterMoveStep, b.opts.Faults.AfterMoveStep
 	s.Start()
 	f.mqtt = mqttcompat.New(s, b.mqttOptions())
 	mirrors := mirror.New(mirror.Config{
@@ -64,7 +64,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 	connections := remoting.DefaultOptions()
 	connections.MaxHeldTotal = b.opts.LongPolls()
 	connections.Logger, connections.Metrics = b.log, b.metrics
-	connections.SlowAfter = func() time.Duration { return b.now().SlowRequest }
+	connections.SlowAfter = func() time.Duration { return b.now().Monitoring.SlowRequest }
 	if f.remoting, err = remoting.NewServer(rocket, connections); err == nil {
 		f.kafka, err = kafkacompat.New(s, node{b}, b.kafkaOptions())
 	}
@@ -75,9 +75,9 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 		return nil, err
 	}
 	f.grpc = grpcapi.NewServer(s, f.clients, grpcapi.Options{
-		MaxRequestBytes:  b.opts.MaxMessageBytes + config.MessageOverhead,
+		MaxRequestBytes:  b.opts.Topics.MaxMessageBytes + config.MessageOverhead,
 		MaxInFlightBytes: b.opts.InFlightBytes(),
-		IdleTimeout:      infiniteIfNegative(b.opts.RocketMQIdle),
+		IdleTimeout:      infiniteIfNegative(b.opts.RocketMQ.Idle),
 		Logger:           b.log, Metrics: b.metrics,
 	})
 	b.serving.Store(f)
@@ -88,23 +88,23 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 // serviceOptions returns the options of the service layer.
 func serviceOptions(o *config.Options) env.Options {
 	r := env.DefaultOptions()
-	r.ClusterName = o.ClusterName
-	r.AutoCreate = !o.NoRocketMQAutoCreate
-	r.DefaultQueues = o.Queues
-	r.Topics, r.DefaultPartitions = o.TopicDefaults(), o.Partitions
-	r.NoClusterAlias, r.MoveBytesPerSecond = o.NoClusterAlias, o.MoveBytesPerSecond
-	r.NoAutoCreateGroups, r.TraceOn = o.NoRocketMQAutoGroups, !o.NoRocketMQTraces
-	r.TraceTopic = !o.NoTraceTopic
-	r.LockExpiry = o.LockExpiry
-	r.PullMessages = o.PullMessages
+	r.ClusterName = o.Cluster.Name
+	r.AutoCreate = !o.RocketMQ.NoAutoCreate
+	r.DefaultQueues = o.Topics.Queues
+	r.Topics, r.DefaultPartitions = o.TopicDefaults(), o.Topics.Partitions
+	r.NoClusterAlias, r.MoveBytesPerSecond = o.RocketMQ.NoClusterAlias, o.Placement.MoveBytesPerSecond
+	r.NoAutoCreateGroups, r.TraceOn = o.RocketMQ.NoAutoGroups, !o.RocketMQ.NoTraces
+	r.TraceTopic = !o.RocketMQ.NoTraceTopic
+	r.LockExpiry = o.RocketMQ.LockExpiry
+	r.PullMessages = o.RocketMQ.PullMessages
 	r.DelayLevels, _ = o.ParseDelayLevels() // already validated
-	r.NoOrderRoutes, r.ColdReads = o.NoOrderRoutes, o.ColdReads
-	t := o.Transactions
+	r.NoOrderRoutes, r.ColdReads = o.RocketMQ.NoOrderRoutes, o.RocketMQ.ColdReads
+	t := o.RocketMQ.Transactions
 	r.TransactionTimeout = t.Timeout
 	r.TransactionInterval = t.Interval
 	r.TransactionChecks = t.Checks
-	r.RejectTransactions, r.MaxPopped = t.Reject, o.PopPending
-	r.Groups, r.KafkaTransactions = o.Groups, o.KafkaTransactions
+	r.RejectTransactions, r.MaxPopped = t.Reject, o.RocketMQ.PopPending
+	r.Groups, r.KafkaTransactions = o.Kafka.Groups, o.Kafka.Transactions
 	return r
 }
 
@@ -112,9 +112,11 @@ func serviceOptions(o *config.Options) env.Options {
 func (b *Broker) kafkaOptions() kafkacompat.Options {
 	o := b.now()
 	k := kafkacompat.Options{
-		NoAutoCreate: o.NoKafkaAutoCreate, NoDeleteTopics: o.NoDeleteTopics, Partitions: o.Partitions, Share: o.Share,
-		MaxOffsetMetadata: o.MaxOffsetMetadata, FetchSessions: o.FetchSessions, ReadLeaders: o.ReadLeaders,
-		SlowAfter: o.SlowRequest, Logins: o.KafkaLogins(), Settings: b.settings, Placement: b.meta,
+		NoAutoCreate: o.Kafka.NoAutoCreate, NoDeleteTopics: o.Kafka.NoDeleteTopics, Partitions: o.Topics.Partitions,
+		Share:             o.Kafka.Share,
+		MaxOffsetMetadata: o.Kafka.MaxOffsetMetadata, FetchSessions: o.Kafka.FetchSessions,
+		ReadLeaders: o.Kafka.ReadLeaders,
+		SlowAfter:   o.Monitoring.SlowRequest, Logins: o.KafkaLogins(), Settings: b.settings, Placement: b.meta,
 		Upgrades: b.meta,
 	}
 	k.FetchMemoryBytes, k.MaxFetchBytes = o.FetchLimits()

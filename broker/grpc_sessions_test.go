@@ -45,8 +45,8 @@ func newSessionCluster(t *testing.T) *sessionCluster {
 		fs := vfs.NewMemory()
 		save(t, fs, "key", "the key of this test")
 		o := testOptions(fs)
-		o.NodeID, o.Voters, o.Network, o.Signatures.KeyFile = v.NodeID, voters, &c.network, "key"
-		o.Permissions = config.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS;User:shop;User:alice"}
+		o.NodeID, o.Cluster.Voters, o.Network, o.Security.Signatures.KeyFile = v.NodeID, voters, &c.network, "key"
+		o.Security.Permissions = config.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS;User:shop;User:alice"}
 		o.Listeners = append(o.Listeners,
 			config.Listener{Name: "CONTROLLER", Protocol: config.Controller, Host: "127.0.0.1", Port: 9001 + i})
 		all = append(all, o)

@@ -13,7 +13,7 @@ import (
 func TestProbesNameFullDisk(t *testing.T) {
 	options := threeNodes(t)
 	disk := &spaceFS{FS: vfs.NewMemory(), free: 50}
-	options[2].FS, options[2].DiskWatermark = disk, 95
+	options[2].FS, options[2].Storage.DiskWatermark = disk, 95
 	nodes := openTogether(t, options)
 	topic := ensure(t, nodes[0], "orders", 1)
 

@@ -144,7 +144,7 @@ const profiles = "/debug/pprof/"
 // profiling serves profiles while http.profile.enable is true.
 func (b *Broker) profiling(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if !b.now().Profiles {
+		if !b.now().HTTP.Profiles {
 			writeText(w, http.StatusNotFound,
 				"profiling is disabled; enable it with duolog config set http.profile.enable=true")
 			return

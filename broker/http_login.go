@@ -82,7 +82,7 @@ func (b *Broker) explainIgnoredCredentials(r *http.Request) string {
 		return ""
 	}
 	reason := fmt.Sprintf("the password or token was not verified, because http.api.access is %s; set "+
-		"http.api.access=login to accept credentials from this client, or use a client certificate", o.APIAccess)
+		"http.api.access=login to accept credentials from this client, or use a client certificate", o.HTTP.APIAccess)
 	if skipped, ok := b.failedLogins.Allow(time.Now()); ok {
 		b.log.Warn("HTTP authentication failed", "client", r.RemoteAddr, "reason", reason, "failed_since_last_line",
 			skipped)
@@ -126,7 +126,7 @@ func (r *revocableRequest) Close(reason error) {
 // logIn authenticates a client. The reason for a failure is logged but not returned to the client.
 func (b *Broker) logIn(r *http.Request, user, password, token string) (l Login, err error) {
 	o := b.now()
-	l.expires = time.Now().Add(min(cmp.Or(max(o.Logins.Session, 0), maxLogin), maxLogin))
+	l.expires = time.Now().Add(min(cmp.Or(max(o.Security.Logins.Session, 0), maxLogin), maxLogin))
 	if token == "" {
 		l.user, l.password = user, b.passwordOf(user)
 		err = b.checkPassword(o, user, password)
@@ -145,7 +145,7 @@ func (b *Broker) logIn(r *http.Request, user, password, token string) (l Login, 
 			skipped)
 	}
 	select {
-	case <-time.After(o.Logins.Delay):
+	case <-time.After(o.Security.Logins.Delay):
 	case <-r.Context().Done():
 	}
 	return Login{}, fmt.Errorf("%w: invalid user name, password or token", ErrLoginFailed)

@@ -89,7 +89,7 @@ func TestCopyingReplicaIsNotInSync(t *testing.T) {
 	}
 	must.OK(t, nodes[2].Close())
 	options[2].FS = vfs.NewMemory()
-	options[2].MoveBytesPerSecond = 128 << 10 // throttle until the test has observed the copy
+	options[2].Placement.MoveBytesPerSecond = 128 << 10 // throttle until the test has observed the copy
 	nodes[2] = openTogether(t, options[2:])[0]
 	inSync := func(b *Broker) bool {
 		img := node{b}.Image()

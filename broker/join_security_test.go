@@ -17,8 +17,8 @@ func TestJoinComparesSecuritySettings(t *testing.T) {
 	all := someNodes(t, 3)
 	var logs [3]logtext.Text
 	for i := range all {
-		all[i].Voters, all[i].Logger = all[i].Voters[:1], slog.New(slog.NewTextHandler(&logs[i], nil))
-		all[i].Permissions = config.AuthorizerOptions{On: true, SuperUsers: "User:admin"}
+		all[i].Cluster.Voters, all[i].Logger = all[i].Cluster.Voters[:1], slog.New(slog.NewTextHandler(&logs[i], nil))
+		all[i].Security.Permissions = config.AuthorizerOptions{On: true, SuperUsers: "User:admin"}
 	}
 	first := open(t, all[0])
 	if !strings.Contains(logs[0].String(), "the CONTROLLER listener does not authenticate nodes") {
@@ -26,7 +26,7 @@ func TestJoinComparesSecuritySettings(t *testing.T) {
 	}
 
 	weaker := all[1]
-	weaker.Permissions = config.AuthorizerOptions{}
+	weaker.Security.Permissions = config.AuthorizerOptions{}
 	_, err := Open(testContext(t), weaker, nil)
 	if !errors.Is(err, errWeakerSecurity) || !strings.Contains(err.Error(), "authorizer.class.name is not set") {
 		t.Fatalf("a node without an authorizer: %v", err)
@@ -48,13 +48,13 @@ func TestJoinComparesSecuritySettings(t *testing.T) {
 		t.Errorf("no warning about weaker settings: %s", &logs[1])
 	}
 	// While settings differ, the weakest member is the reference, although node 1 handles the request.
-	all[2].Permissions = weaker.Permissions
+	all[2].Security.Permissions = weaker.Security.Permissions
 	open(t, all[2])
 }
 
 func TestWeakerFounderIsRejected(t *testing.T) {
 	all := threeNodes(t)
-	all[1].Permissions = config.AuthorizerOptions{On: true, SuperUsers: "User:admin"}
+	all[1].Security.Permissions = config.AuthorizerOptions{On: true, SuperUsers: "User:admin"}
 	ctx, cancel := context.WithCancel(testContext(t))
 	waiting := make(chan error)
 	go func() {

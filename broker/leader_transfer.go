@@ -166,7 +166,7 @@ func (l *leadership) handBack(ctx context.Context, shard *image.Shard, healthySi
 	preferred := shard.Replicas[0]
 	node, ok := l.b.meta.Image().Node(preferred.Node)
 	switch {
-	case !ok || node.Fenced || node.ID == l.b.id() || l.b.now().KeepLeaders:
+	case !ok || node.Fenced || node.ID == l.b.id() || l.b.now().Placement.KeepLeaders:
 		return time.Time{}
 	case healthySince.IsZero():
 		return time.Now()

@@ -132,14 +132,14 @@ func (b *Broker) wireOptions(d *boundListener, ports map[wire.Protocol]int) wire
 	switch d.Protocol {
 	case config.Kafka:
 		o.Protocol = wire.Kafka
-		o.IdleTimeout = infiniteIfNegative(b.opts.KafkaIdle)
-		o.MaxFrameBytes = b.opts.RequestBytes
+		o.IdleTimeout = infiniteIfNegative(b.opts.Kafka.Idle)
+		o.MaxFrameBytes = b.opts.Kafka.RequestBytes
 	case config.RocketMQ, config.NameServer:
-		o.IdleTimeout = infiniteIfNegative(b.opts.RocketMQIdle)
+		o.IdleTimeout = infiniteIfNegative(b.opts.RocketMQ.Idle)
 		o = remoting.ListenerOptions(o)
-		o.MaxFrameBytes = max(o.MaxFrameBytes, b.opts.MaxMessageBytes+config.MessageOverhead)
+		o.MaxFrameBytes = max(o.MaxFrameBytes, b.opts.Topics.MaxMessageBytes+config.MessageOverhead)
 	case config.GRPC:
-		o.Protocol, o.IdleTimeout = wire.GRPC, infiniteIfNegative(b.opts.RocketMQIdle)
+		o.Protocol, o.IdleTimeout = wire.GRPC, infiniteIfNegative(b.opts.RocketMQ.Idle)
 	case config.Registry:
 		o.Protocol = wire.HTTP
 	case config.MQTT:
@@ -245,7 +245,7 @@ func (b *Broker) Addresses() []Address {
 		all = append(all, Address{
 			Name: d.Name, Protocol: d.Protocol, TLS: d.TLS, SASL: d.SASL, Bound: d.socket.Addr().String(),
 			Advertised: net.JoinHostPort(host, strconv.Itoa(port)), WebSocket: d.WebSocket,
-			RocketMQTLS: d.ForRocketMQ() && b.opts.RocketMQTLS.Mode == config.TLSEnforcing,
+			RocketMQTLS: d.ForRocketMQ() && b.opts.Security.RocketMQTLS.Mode == config.TLSEnforcing,
 		})
 	}
 	return all
@@ -324,11 +324,11 @@ func (d *boundListener) limit(o *config.Options) {
 	switch {
 	case d.wire == nil:
 	case d.Protocol == config.Controller:
-		total := o.MaxConnections + descriptors.MaxHandshakes // idle connections must not lock out other nodes
+		total := o.Connections.Max + descriptors.MaxHandshakes // idle connections must not lock out other nodes
 		d.wire.SetMaxConnections(total, total, nil)
 	default:
-		own, _ := config.ParseConnectionOverrides(o.MaxConnectionsOf) // validated when it was set
-		d.wire.SetMaxConnections(o.MaxConnections, o.MaxConnectionsPerIP, own)
+		own, _ := config.ParseConnectionOverrides(o.Connections.MaxOf) // validated when it was set
+		d.wire.SetMaxConnections(o.Connections.Max, o.Connections.MaxPerIP, own)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 // Each listener uses the connection settings of its protocol.
 func TestListenersUseProtocolSettings(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
-	o.KafkaIdle, o.RocketMQIdle, o.RequestBytes = -1, 5*time.Second, 2<<20
+	o.Kafka.Idle, o.RocketMQ.Idle, o.Kafka.RequestBytes = -1, 5*time.Second, 2<<20
 	b := open(t, o)
 	for _, d := range b.listeners {
 		if d.wire == nil {

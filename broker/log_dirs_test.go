@@ -29,9 +29,9 @@ func copyDir(t *testing.T, fs vfs.FS, from, to string) {
 func twoDirs(t *testing.T) config.Options {
 	t.Helper()
 	o := testOptions(vfs.NewMemory())
-	o.SegmentBytes = 1 << 20
+	o.Storage.SegmentBytes = 1 << 20
 	must.OK(t, open(t, o).Close())
-	o.ExtraDirs, o.ShardsPerNode = []string{"extra"}, 2
+	o.ExtraDirs, o.Placement.ShardsPerNode = []string{"extra"}, 2
 	b := open(t, o)
 	topic := ensure(t, b, "orders", 2)
 	must.OK(t, errors.Join(put(t, b, topic, 0), put(t, b, topic, 1)))

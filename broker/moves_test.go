@@ -27,7 +27,7 @@ func joiningNode(t *testing.T, first config.Options, id int32) config.Options {
 	port, err := strconv.Atoi(text)
 	must.OK(t, err)
 	o := testOptions(vfs.NewMemory())
-	o.NodeID, o.Voters, o.DrainTimeout = id, first.Voters, time.Second
+	o.NodeID, o.Cluster.Voters, o.DrainTimeout = id, first.Cluster.Voters, time.Second
 	o.Listeners = append(o.Listeners,
 		config.Listener{Name: "CONTROLLER", Protocol: config.Controller, Host: host, Port: port})
 	return o
@@ -152,7 +152,7 @@ func TestRejoinUnderUnknownLeader(t *testing.T) {
 func TestShardsPerNode(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	for _, count := range []int{2, 3, 1} {
-		o.ShardsPerNode = count
+		o.Placement.ShardsPerNode = count
 		b, err := Open(testContext(t), o, nil)
 		must.OK(t, err)
 		want := max(count, len(slices.Collect(b.meta.Image().Shards()))) // shards are never removed

@@ -82,7 +82,7 @@ func TestStoredInvalidUTF8Names(t *testing.T) {
 	if got := strings.Join(rowsOf(b, "duolog_group_members"), " "); got != `{group="caf�"} 0` {
 		t.Errorf("groups %s", got)
 	}
-	if got := b.now().ClusterName; got != "duolog" {
+	if got := b.now().Cluster.Name; got != "duolog" {
 		t.Errorf("the cluster is called %q", got)
 	}
 	if shown := admin.describe("cluster.name"); !strings.HasPrefix(shown, "caf� ") {

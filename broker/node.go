@@ -48,7 +48,8 @@ func (n node) Propose(ctx context.Context, cmd controller.Command) (any, error) 
 	opensQueues := false
 	switch cmd := cmd.(type) {
 	case *controller.CreateTopics:
-		cmd.Defaults = controller.Defaults{Queues: n.b.now().Partitions, MaxMessageBytes: n.b.topicMessageBytes()}
+		cmd.Defaults = controller.Defaults{Queues: n.b.now().Topics.Partitions,
+			MaxMessageBytes: n.b.topicMessageBytes()}
 		opensQueues = true
 	case *controller.AlterTopicConfigs:
 		cmd.Defaults.MaxMessageBytes = n.b.topicMessageBytes()
@@ -121,7 +122,7 @@ func (n node) AllocateProducerIDs(ctx context.Context) (first int64, count int, 
 func (b *Broker) topicMessageBytes() int32 {
 	o := b.now()
 	if !controller.LargeMessages(b.meta.Image()) {
-		return int32(o.MaxMessageBytes)
+		return int32(o.Topics.MaxMessageBytes)
 	}
 	return int32(o.MessageCapacity())
 }

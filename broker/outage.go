@@ -301,7 +301,7 @@ func (b *Broker) quorumVoters() (voters []image.NodeID) {
 			return voters
 		}
 	}
-	for _, v := range b.opts.Voters {
+	for _, v := range b.opts.Cluster.Voters {
 		voters = append(voters, image.NodeID(v.NodeID))
 	}
 	return voters

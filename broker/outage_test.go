@@ -161,7 +161,7 @@ func TestStartWithoutMajority(t *testing.T) {
 func TestRemovedNodeRestarts(t *testing.T) {
 	options := someNodes(t, 4)
 	for i := range options {
-		options[i].Voters = options[i].Voters[:3]
+		options[i].Cluster.Voters = options[i].Cluster.Voters[:3]
 	}
 	nodes := openTogether(t, options[:3])
 	must.OK(t, openTogether(t, options[3:])[0].Close())

@@ -197,11 +197,11 @@ func (p *peers) switchAddress(node int32, failed string) bool {
 
 // configuredAddress returns a node's address in controller.quorum.voters.
 func (p *peers) configuredAddress(node int32) (string, bool) {
-	i := slices.IndexFunc(p.b.opts.Voters, func(v config.Voter) bool { return v.NodeID == node })
+	i := slices.IndexFunc(p.b.opts.Cluster.Voters, func(v config.Voter) bool { return v.NodeID == node })
 	if i < 0 {
 		return "", false
 	}
-	return p.b.opts.Voters[i].Address, true
+	return p.b.opts.Cluster.Voters[i].Address, true
 }
 
 // storedAddress returns a node's address from its registration, or from its admission to the quorum.
@@ -238,7 +238,7 @@ func (p *peers) addressAdvice(nodes ...image.NodeID) string {
 		return ""
 	}
 	setting := "controller.quorum.voters"
-	if len(p.b.opts.Voters) == 0 {
+	if len(p.b.opts.Cluster.Voters) == 0 {
 		setting = "controller.quorum.bootstrap.servers"
 	}
 	return fmt.Sprintf(" (tried %s; if an address has changed, list the current one in %s)", strings.Join(tried, ","),

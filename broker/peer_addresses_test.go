@@ -23,7 +23,7 @@ func voterAt(node, port int) config.Voter {
 
 func nodeAt(network *memnet.Network, fs vfs.FS, node, port int, voters ...config.Voter) config.Options {
 	o := testOptions(fs)
-	o.NodeID, o.Network, o.Voters, o.DrainTimeout = int32(node), network, voters, time.Second
+	o.NodeID, o.Network, o.Cluster.Voters, o.DrainTimeout = int32(node), network, voters, time.Second
 	o.Listeners = append(o.Listeners,
 		config.Listener{Name: "CONTROLLER", Protocol: config.Controller, Host: "127.0.0.1", Port: port})
 	return o

@@ -139,7 +139,7 @@ func (p *peers) address(node int32) (string, error) {
 
 // others returns all other known nodes.
 func (p *peers) others() (nodes []int32) {
-	for _, v := range p.b.opts.Voters {
+	for _, v := range p.b.opts.Cluster.Voters {
 		nodes = append(nodes, v.NodeID)
 	}
 	if meta := p.b.metadata.Load(); meta != nil {

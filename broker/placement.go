@@ -11,7 +11,8 @@ func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 	c.Policy = func() kraft.Policy {
 		o := b.now()
 		return kraft.Policy{
-			ReplicationFactor: o.ReplicationFactor, Balance: !o.NoBalancer, Interval: o.BalancerInterval,
+			ReplicationFactor: o.Placement.ReplicationFactor, Balance: !o.Placement.NoBalancer,
+			Interval: o.Placement.BalancerInterval,
 		}
 	}
 	c.Usage = b.usage
@@ -66,13 +67,13 @@ func (b *Broker) roomOn(d *logDir) int64 {
 // usage reports the free space of the directory that the next replica would get.
 func (b *Broker) usage() kraft.Usage {
 	u := kraft.Usage{Free: b.roomOn(b.dirs.next()), Shards: map[image.ShardID]int64{}}
-	u.NoPartitionBalancer = b.now().NoPartitionBalancer
+	u.NoPartitionBalancer = b.now().Placement.NoPartitionBalancer
 	if f := b.serving.Load(); f != nil {
 		u.Routes = f.clients.CachedRoutes()
 		for id, store := range *b.shards.open.Load() {
 			u.Shards[id] = store.DiskBytes()
 		}
-		u.Loads = b.shards.load.measure(*b.shards.open.Load(), 4*b.now().BalancerInterval)
+		u.Loads = b.shards.load.measure(*b.shards.open.Load(), 4*b.now().Placement.BalancerInterval)
 		for _, p := range f.service.Moves.Progress() {
 			u.Moves = append(u.Moves, kraft.MoveProgress(p))
 		}

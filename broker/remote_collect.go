@@ -73,7 +73,7 @@ func (r *remote) collect(ctx context.Context, clock *rocketcore.Store) {
 
 func (r *remote) sweep(ctx context.Context, c *tiering.Collector, now time.Time) error {
 	o := r.b.now().Remote
-	eraseDelay := r.b.opts.EraseDelay
+	eraseDelay := r.b.opts.Storage.EraseDelay
 	claimFor := time.Duration(0)
 	if controller.RewritesObjects(r.b.meta.Image()) {
 		claimFor = o.BackupRetention

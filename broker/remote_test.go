@@ -45,8 +45,8 @@ func tieredTest(t *testing.T, stores []*objectstore.Fault, change func(*config.O
 			voters = 0
 		}
 		c.nodes, _ = virtualNodes(t, len(stores), voters, func(o *config.Options) {
-			o.Logger, o.EraseDelay = slog.New(slog.NewTextHandler(&c.log, nil)), testEraseDelay
-			o.SegmentBytes, o.MaxMessageBytes, o.DrainTimeout = 256<<10, 64<<10, time.Second
+			o.Logger, o.Storage.EraseDelay = slog.New(slog.NewTextHandler(&c.log, nil)), testEraseDelay
+			o.Storage.SegmentBytes, o.Topics.MaxMessageBytes, o.DrainTimeout = 256<<10, 64<<10, time.Second
 			o.Remote = config.Remote{
 				Enable: true, Store: stores[o.NodeID-1], Interval: 500 * time.Millisecond, DeleteDelay: time.Second,
 				UploadWait: time.Second,
@@ -60,7 +60,7 @@ func tieredTest(t *testing.T, stores []*objectstore.Fault, change func(*config.O
 	})
 }
 
-func atLevel13(o *config.Options) { o.InitialFeatureLevel = 13 }
+func atLevel13(o *config.Options) { o.Cluster.InitialFeatureLevel = 13 }
 
 func (c *tieredCluster) restart(i int, change func(*config.Options)) {
 	must.OK(c, c.nodes[i].Close())
@@ -365,7 +365,7 @@ func TestDeletedTopicLeavesDisksAndStore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var store objectstore.Fault
-			quickCleaner := func(o *config.Options) { o.Cleaner.Backoff = time.Second }
+			quickCleaner := func(o *config.Options) { o.Storage.Cleaner.Backoff = time.Second }
 			tieredTest(t, []*objectstore.Fault{&store, &store, &store}, quickCleaner, func(c *tieredCluster) {
 				private, audit, plain := c.topic("private", configs), c.topic("audit", configs), c.topic("plain", "")
 				for i := range 3 {
@@ -427,7 +427,7 @@ func TestRewriteShare(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var store objectstore.Fault
-			quickRetention := func(o *config.Options) { o.RetentionInterval = time.Second }
+			quickRetention := func(o *config.Options) { o.Storage.RetentionInterval = time.Second }
 			tieredTest(t, []*objectstore.Fault{&store}, quickRetention, func(c *tieredCluster) {
 				var all []*image.Topic
 				for i := range topics {
@@ -462,16 +462,17 @@ func TestStoppedUploadsAreReported(t *testing.T) {
 		node    func(*config.Options)
 		want    string
 	}{
-		{"", func(o *config.Options) { o.Compact = true }, "log.cleanup.policy=compact"},
-		{"cleanup.policy=delete", func(o *config.Options) { o.Compact = true }, ""},
+		{"", func(o *config.Options) { o.Topics.Compact = true }, "log.cleanup.policy=compact"},
+		{"cleanup.policy=delete", func(o *config.Options) { o.Topics.Compact = true }, ""},
 		{"remote.log.copy.disable=true", func(o *config.Options) { o.Remote.LocalMs = 1000 }, "copy.disable=true"},
 		{"remote.log.copy.disable=true", func(o *config.Options) { o.Remote.LocalBytes = 1000 }, "copy.disable=true"},
 		{"remote.log.copy.disable=true", func(*config.Options) {}, ""},
 		{"remote.copy.lag.ms=-1", func(*config.Options) {}, "remote.copy.lag.ms"},
 		{"remote.copy.lag.ms=-1", func(o *config.Options) { o.Remote.LocalMs = 1000 }, ""},
-		{"remote.copy.lag.ms=7200000", func(o *config.Options) { o.RetentionTime = time.Hour }, "remote.copy.lag.ms"},
+		{"remote.copy.lag.ms=7200000", func(o *config.Options) { o.Topics.RetentionTime = time.Hour },
+			"remote.copy.lag.ms"},
 		{"remote.copy.lag.ms=-1 remote.copy.lag.bytes=1000", func(*config.Options) {}, ""},
-		{"remote.copy.lag.ms=-1 remote.copy.lag.bytes=1000", func(o *config.Options) { o.RetentionBytes = 500 },
+		{"remote.copy.lag.ms=-1 remote.copy.lag.bytes=1000", func(o *config.Options) { o.Topics.RetentionBytes = 500 },
 			"remote.copy.lag.ms"},
 		{"", func(o *config.Options) { o.Remote.Enable = false }, "system.enable=false"},
 	} {

@@ -26,7 +26,7 @@ import (
 // newIntegrity creates the registry of corrupt files that a node's logs share, and exports it as metrics.
 func newIntegrity(o *config.Options, registry *metrics.Registry) *raftlog.Integrity {
 	in := &raftlog.Integrity{
-		OfflineRepair: "duolog log repair --data-dir " + o.DataDir, InjectedNoRepair: o.Scrub.InjectedNoRepair,
+		OfflineRepair: "duolog log repair --data-dir " + o.DataDir, InjectedNoRepair: o.Storage.Scrub.InjectedNoRepair,
 	}
 	if len(o.ExtraDirs) > 0 {
 		in.OfflineRepair = "duolog log repair --data-dir LOG_DIRECTORY"
@@ -74,7 +74,7 @@ const nodeListTimeout = time.Second
 // discoverNodes returns all other nodes while this node has no metadata: the configured ones, and those that they know.
 // A node that joined later may be the leader, or a voter whose term the repair must confirm.
 func (p *peers) discoverNodes() []int32 {
-	if len(p.b.opts.Bootstrap) > 0 {
+	if len(p.b.opts.Cluster.Bootstrap) > 0 {
 		p.bootstrapAddress(p.b.opts.NodeID) // discovers the nodes at the bootstrap addresses
 	}
 	ctx, cancel := context.WithTimeout(p.b.ctx, nodeListTimeout)

@@ -171,9 +171,9 @@ func (s *storedTopic) awaitRepaired(b *Broker) {
 
 func smallSegments(all []config.Options) (logs []*logtext.Text) {
 	for i := range all {
-		all[i].Cleaner.Backoff = time.Hour // keep compaction from rewriting the test's files
+		all[i].Storage.Cleaner.Backoff = time.Hour // keep compaction from rewriting the test's files
 		logs = append(logs, new(logtext.Text))
-		all[i].SegmentBytes, all[i].Logger = 1<<20, slog.New(slog.NewTextHandler(logs[i], nil))
+		all[i].Storage.SegmentBytes, all[i].Logger = 1<<20, slog.New(slog.NewTextHandler(logs[i], nil))
 	}
 	return logs
 }
@@ -186,7 +186,7 @@ func TestCorruptReplicasAreRepaired(t *testing.T) {
 			options := threeNodes(t)
 			logs := smallSegments(options)
 			for i := range options {
-				options[i].Scrub.Disabled = true
+				options[i].Storage.Scrub.Disabled = true
 			}
 			s := newStoredTopic(t, openTogether(t, options), dir)
 			leader := s.onLeader("find the leader", func(*rocketcore.Store) error { return nil })
@@ -214,7 +214,7 @@ func TestCorruptReplicasAreRepaired(t *testing.T) {
 func TestCorruptReplicaRejectsLeadership(t *testing.T) {
 	options := threeNodes(t)
 	smallSegments(options)
-	options[0].Scrub.InjectedNoRepair = true
+	options[0].Storage.Scrub.InjectedNoRepair = true
 	s := newStoredTopic(t, openTogether(t, options), "log")
 	s.corrupt(s.nodes[0], 3)
 	store, _ := s.nodes[0].shards.store(s.shard())
@@ -260,7 +260,7 @@ func TestStartRepairsCorruptLogs(t *testing.T) {
 // The scrubber is enabled at runtime and finds corruption in files that no client reads.
 func TestScrubberRepairsUnreadFiles(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
-	o.SegmentBytes, o.Scrub.Disabled = 1<<20, true
+	o.Storage.SegmentBytes, o.Storage.Scrub.Disabled = 1<<20, true
 	b := open(t, o)
 	s := newStoredTopic(t, []*Broker{b}, "log")
 	ensure(t, b, "other", 1)

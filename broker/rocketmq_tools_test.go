@@ -159,7 +159,7 @@ func TestNameServerAndControllerConfigs(t *testing.T) {
 	}
 	const line = "auto.leader.rebalance.enable=false\n"
 	a.body(remoting.UpdateControllerConfig, line)
-	if !b.now().KeepLeaders || len(b.meta.Image().NodeSettings(image.NoNode)) != 1 ||
+	if !b.now().Placement.KeepLeaders || len(b.meta.Image().NodeSettings(image.NoNode)) != 1 ||
 		!strings.Contains(a.body(remoting.GetControllerConfig, ""), line) {
 		t.Errorf("%q does not hold for all nodes", line)
 	}

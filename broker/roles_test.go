@@ -16,7 +16,7 @@ import (
 func TestBrokersServeWithoutController(t *testing.T) {
 	options := someNodes(t, 4)
 	for i := range options {
-		options[i].Voters, options[i].Role = options[i].Voters[:1], image.BrokerRole
+		options[i].Cluster.Voters, options[i].Role = options[i].Cluster.Voters[:1], image.BrokerRole
 	}
 	options[0].Role = image.ControllerRole
 	options[0].Listeners = slices.DeleteFunc(options[0].Listeners, func(l config.Listener) bool {

@@ -42,7 +42,7 @@ func newScrubber(b *Broker) *scrubber {
 func (s *scrubber) run(ctx context.Context) {
 	for last, limit := time.Now(), firstScrubDelay; ctx.Err() == nil; {
 		var due <-chan time.Time
-		if o := s.b.now().Scrub; !o.Disabled {
+		if o := s.b.now().Storage.Scrub; !o.Disabled {
 			due = time.After(time.Until(last.Add(min(o.Interval, cmp.Or(limit, o.Interval)))))
 		}
 		select {
@@ -62,7 +62,7 @@ func (s *scrubber) pass(ctx context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	fs := throttledFS{vfs.Uncached(s.b.opts.FS), func(bytes int) error {
-		if s.b.now().Scrub.Disabled {
+		if s.b.now().Storage.Scrub.Disabled {
 			cancel(errScrubDisabled)
 		}
 		return s.throttle(ctx, bytes)
@@ -97,7 +97,7 @@ func (s *scrubber) throttle(ctx context.Context, bytes int) error {
 	if s.next.Before(now) {
 		s.next = now
 	}
-	s.next = s.next.Add(time.Duration(int64(bytes) * int64(time.Second) / s.b.now().Scrub.BytesPerSecond))
+	s.next = s.next.Add(time.Duration(int64(bytes) * int64(time.Second) / s.b.now().Storage.Scrub.BytesPerSecond))
 	if pause := s.next.Sub(now); pause >= minScrubPause {
 		select {
 		case <-time.After(pause):

@@ -13,7 +13,7 @@ import (
 func TestScrubberKeepsItsRate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := &Broker{metrics: metrics.New(), settings: &settings{}}
-		o := config.Options{Scrub: config.ScrubOptions{BytesPerSecond: 1 << 20}}
+		o := config.Options{Storage: config.StorageOptions{Scrub: config.ScrubOptions{BytesPerSecond: 1 << 20}}}
 		b.settings.now.Store(&configSnapshot{Options: o})
 		s, began := newScrubber(b), time.Now()
 		for _, size := range []int{4 << 10, 1 << 20} {

@@ -54,7 +54,7 @@ func (s *settings) apply(ctx context.Context) error {
 	s.ignored = invalid
 	next.configs = s.b.describeSettings(next)
 	s.now.Store(next)
-	if next.APIAccess == config.AccessOpen && was.APIAccess != config.AccessOpen {
+	if next.HTTP.APIAccess == config.AccessOpen && was.HTTP.APIAccess != config.AccessOpen {
 		s.b.log.Warn("HTTP API is open: any client that can reach the HTTP port has the permissions of User:ANONYMOUS",
 			"http.api.access", config.AccessOpen)
 	}
@@ -64,8 +64,8 @@ func (s *settings) apply(ctx context.Context) error {
 // propagate passes the options to the components that keep a copy.
 func (s *settings) propagate(o *configSnapshot) error {
 	var errs []error
-	if o.Relog != nil {
-		o.Relog(o.LogLevel, o.LogFormat)
+	if o.Monitoring.Relog != nil {
+		o.Monitoring.Relog(o.Monitoring.LogLevel, o.Monitoring.LogFormat)
 	}
 	s.b.mu.Lock()
 	listeners := slices.Concat(s.b.listeners, s.b.shardListeners)

@@ -110,7 +110,7 @@ func (b *Broker) effectiveOptions(o *config.Options) config.Options {
 
 // voters returns the effective value of controller.quorum.voters.
 func (b *Broker) voters(o *config.Options) string {
-	if len(o.Voters) > 0 {
+	if len(o.Cluster.Voters) > 0 {
 		return o.Get("controller.quorum.voters")
 	}
 	for _, l := range b.addresses(o) {

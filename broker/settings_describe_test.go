@@ -22,8 +22,8 @@ import (
 // inherit them.
 func TestDescribeSettings(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
-	o.NodeID, o.SegmentBytes, o.Groups = 7, 16<<20, group.Options{MaxMembers: 12}
-	o.RetentionBytes, o.MaxOffsetMetadata, o.NoDeleteTopics = 1<<30, 5000, true
+	o.NodeID, o.Storage.SegmentBytes, o.Kafka.Groups = 7, 16<<20, group.Options{MaxMembers: 12}
+	o.Topics.RetentionBytes, o.Kafka.MaxOffsetMetadata, o.Kafka.NoDeleteTopics = 1<<30, 5000, true
 	b := open(t, o)
 	ensure(t, b, "orders", 1)
 	address := b.Addresses()[0]

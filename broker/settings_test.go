@@ -91,7 +91,7 @@ func (o *operator) partitions(topic string) int {
 func TestDynamicSettings(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	var logged string
-	o.Relog = func(level, format string) { logged = level + " " + format }
+	o.Monitoring.Relog = func(level, format string) { logged = level + " " + format }
 	b := open(t, o)
 	admin := operate(t, b)
 	admin.must([]string{"num.partitions=6", "log.level=error", "log.format=json"})
@@ -129,7 +129,7 @@ func TestDynamicSettings(t *testing.T) {
 // message.max.bytes, the most commonly raised limit, can be raised without a restart.
 func TestRaiseMessageSizeAtRuntime(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
-	o.SegmentBytes, o.MemoryBytes = 64<<20, 1<<30
+	o.Storage.SegmentBytes, o.MemoryBytes = 64<<20, 1<<30
 	b := open(t, o)
 	ensure(t, b, "orders", 1)
 	admin := operate(t, b)
@@ -164,7 +164,7 @@ func TestNodeCompressionType(t *testing.T) {
 // A message of the largest allowed message.max.bytes can be stored and read, even if it exceeds the segment size.
 func TestLargestMessage(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
-	o.SegmentBytes, o.MaxMessageBytes = 1<<20, config.LargestMessage
+	o.Storage.SegmentBytes, o.Topics.MaxMessageBytes = 1<<20, config.LargestMessage
 	b := open(t, o)
 	ensure(t, b, "orders", 1)
 	large := &kgo.Record{Topic: "orders", Value: make([]byte, config.LargestMessage-100)}
@@ -188,7 +188,7 @@ func TestLargestMessage(t *testing.T) {
 // Settings that are read by the engine, below the fronts, also apply immediately.
 func TestDynamicSettingsReachEngine(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
-	o.SlowRequest = 1 // every request is slow
+	o.Monitoring.SlowRequest = 1 // every request is slow
 	b := open(t, o)
 	admin := operate(t, b)
 	created, err := admin.CreateTopic(testContext(t), 1, -1, map[string]*string{"retention.ms": kadm.StringPtr("1")},

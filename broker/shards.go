@@ -210,7 +210,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		Metrics:       s.b.metrics, LogMetrics: s.b.metrics.Labeled("log", shard.Name),
 		Logger:  s.b.log.With("shard", shard.Name),
 		Tier:    s.b.remote.shardConfig(shard.ID),
-		Opening: s.opening, InjectedFaults: s.b.opts.InjectedFaults,
+		Opening: s.opening, InjectedFaults: s.b.opts.Faults.Store,
 	}
 	c.Options.Log.Integrity = s.b.integrity
 	c.Options.Log.Space = dir.disk.monitor

@@ -24,7 +24,7 @@ const (
 
 // forwardStaleRoutes returns when no RocketMQ client depends on this node any more.
 func (b *Broker) forwardStaleRoutes() {
-	limit := b.now().ShutdownForwarding
+	limit := b.now().RocketMQ.ShutdownForwarding
 	if limit <= 0 || b.fronts == nil || b.peers == nil || b.Err() != nil || !b.hasRemotingClients() {
 		return
 	}

@@ -27,7 +27,7 @@ func secureNodes(o *config.Options) (*peer.TLS, error) {
 	secured, err := peer.NewTLS(peer.TLSConfig{
 		Read:      func() (certificates.Credentials, error) { return t.Credentials(o.FS) },
 		AnyClient: t.ClientAuth == config.ClientAuthNone || t.ClientAuth == config.ClientAuthRequested,
-		AnyHost:   t.AnyHost, Permissive: o.PermissiveNodeTLS, Logger: o.Logger,
+		AnyHost:   t.AnyHost, Permissive: o.Security.PermissiveNodeTLS, Logger: o.Logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("listener %s: %w", o.Listeners[i].Name, err)
@@ -64,7 +64,7 @@ func secureClients(o *config.Options, l config.Listener) (*clientTLS, error) {
 		return nil, nil
 	}
 	t := o.TLSOf(l)
-	if l.SASL && t.ClientAuth == "" && o.TLS.ClientAuth == config.ClientAuthRequired {
+	if l.SASL && t.ClientAuth == "" && o.Security.TLS.ClientAuth == config.ClientAuthRequired {
 		o.Logger.Warn("ssl.client.auth does not apply to SASL listeners; set listener.name."+strings.ToLower(l.Name)+
 			".ssl.client.auth to require client certificates", "listener", l.Name)
 	}
@@ -77,7 +77,7 @@ func secureClients(o *config.Options, l config.Listener) (*clientTLS, error) {
 }
 
 func secureRocketMQ(o *config.Options, l config.Listener) (*clientTLS, error) {
-	r := &o.RocketMQTLS
+	r := &o.Security.RocketMQTLS
 	if r.Mode == config.TLSDisabled {
 		return nil, nil
 	}

@@ -64,7 +64,7 @@ func TestClientTLS(t *testing.T) {
 		{Name: "NAMESRV", Protocol: config.NameServer, Host: local},
 		{Name: "HTTPS", Protocol: config.HTTP, TLS: true, Host: local, OwnTLS: &config.TLS{Keystore: "node.pem"}},
 	}
-	o.TLS = config.TLS{Keystore: "node.pem", Truststore: "clients.pem", ClientAuth: config.ClientAuthRequired}
+	o.Security.TLS = config.TLS{Keystore: "node.pem", Truststore: "clients.pem", ClientAuth: config.ClientAuthRequired}
 	b := open(t, o)
 	address := map[string]string{}
 	for _, a := range b.Addresses() {

@@ -63,7 +63,7 @@ func TestLagMetrics(t *testing.T) {
 // A scrape respects the series limit and reports how many were omitted.
 func TestScrapesAreBounded(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
-	o.MetricsTopics = 2
+	o.Monitoring.MetricsTopics = 2
 	b := open(t, o)
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
 		ensure(t, b, name, 5)

@@ -10,8 +10,8 @@ import (
 
 // withUpgrades adds this node's upgrade settings to the quorum's configuration, and registers their metrics.
 func (b *Broker) withUpgrades(c kraft.Config) kraft.Config {
-	c.Version, c.InitialLevel = b.opts.Version, b.opts.InitialFeatureLevel
-	c.FinalizeDelay = func() time.Duration { return b.now().FinalizeDelay }
+	c.Version, c.InitialLevel = b.opts.Version, b.opts.Cluster.InitialFeatureLevel
+	c.FinalizeDelay = func() time.Duration { return b.now().Cluster.FinalizeDelay }
 	c.Stopping = b.health.stopping
 	b.metrics.GaugeFunc("duolog_feature_level", "Feature level of the cluster.", func() float64 {
 		if meta := b.metadata.Load(); meta != nil {

@@ -14,7 +14,7 @@ import (
 // topic from the balancer.
 func TestRocketMQClientsAreRecordedAtFinalization(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
-	o.InitialFeatureLevel = 8
+	o.Cluster.InitialFeatureLevel = 8
 	b := open(t, o)
 	for _, name := range []string{"orders", "clicks"} {
 		_, err := controller.EnsureTopic(testContext(t), node{b},
@@ -39,7 +39,7 @@ func TestRocketMQClientsAreRecordedAtFinalization(t *testing.T) {
 
 func TestPlannedStopBlocksFinalization(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
-	o.InitialFeatureLevel = controller.FinalizationLevel - 1
+	o.Cluster.InitialFeatureLevel = controller.FinalizationLevel - 1
 	b := open(t, o)
 	b.health.setStopping()
 	if err := b.FinalizeUpgrade(testContext(t)); !errors.Is(err, controller.ErrUpgradeBlocked) {

@@ -104,7 +104,7 @@ func TestVIPPortSelection(t *testing.T) {
 func onPort(t *testing.T, port int, log *logtext.Text) *Broker {
 	t.Helper()
 	o := testOptions(vfs.NewMemory())
-	o.ShardsPerNode = 3
+	o.Placement.ShardsPerNode = 3
 	o.Logger = slog.New(slog.NewTextHandler(log, nil))
 	o.Listeners[slices.IndexFunc(o.Listeners, func(l config.Listener) bool {
 		return l.Name == string(config.RocketMQ)

@@ -22,17 +22,27 @@ func TestConfigsCanBeWrittenBack(t *testing.T) {
 	for name, change := range map[string]func(o *config.Options){
 		"defaults": func(*config.Options) {},
 		"no limits": func(o *config.Options) {
-			o.RetentionTime, o.RetentionBytes, o.FetchSessions, o.MetricsTopics, o.SlowRequest = -1, -1, -1, -1, -1
+			o.Topics.RetentionTime = -1
+			o.Topics.RetentionBytes = -1
+			o.Kafka.FetchSessions = -1
+			o.Monitoring.MetricsTopics = -1
+			o.Monitoring.SlowRequest = -1
 		},
 		"settings of its own": func(o *config.Options) {
-			o.RetentionTime, o.RetentionBytes, o.SegmentBytes, o.Partitions = 90*time.Minute, 1<<20, 32<<20, 3
-			o.TimestampBeforeMs, o.TimestampAfterMs, o.LogAppendTime, o.MaxMessageBytes = 5000, 6000, true, 1<<20
-			o.NoKafkaAutoCreate, o.NoDeleteTopics, o.Groups = true, true, group.Options{MaxMembers: 12}
+			o.Topics.RetentionTime = 90 * time.Minute
+			o.Topics.RetentionBytes = 1 << 20
+			o.Storage.SegmentBytes = 32 << 20
+			o.Topics.Partitions = 3
+			o.Topics.TimestampBeforeMs = 5000
+			o.Topics.TimestampAfterMs = 6000
+			o.Topics.LogAppendTime = true
+			o.Topics.MaxMessageBytes = 1 << 20
+			o.Kafka.NoAutoCreate, o.Kafka.NoDeleteTopics, o.Kafka.Groups = true, true, group.Options{MaxMembers: 12}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := testOptions(vfs.NewMemory())
-			o.ShardsPerNode = 2 // so that two RocketMQ brokers can have different configs
+			o.Placement.ShardsPerNode = 2 // so that two RocketMQ brokers can have different configs
 			change(&o)
 			b := open(t, o)
 			client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses()[0].Bound))

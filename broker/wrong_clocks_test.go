@@ -26,7 +26,7 @@ func TestSkewedTimestampsSurviveUpgrade(t *testing.T) {
 	set := func(since time.Duration) { clock.Store(int64(time.Until(time.UnixMilli(written).Add(since)))) }
 	set(time.Minute)
 	o := testOptions(unpacked(t, "testdata/wrong-clocks.tar.gz"))
-	o.SegmentBytes, o.MaxMessageBytes = 3<<20, 64<<10
+	o.Storage.SegmentBytes, o.Topics.MaxMessageBytes = 3<<20, 64<<10
 	o.Now = func() time.Time { return time.Now().Add(time.Duration(clock.Load())) }
 	b := open(t, o)
 

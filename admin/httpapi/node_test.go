@@ -61,8 +61,11 @@ func openAtLevel(t *testing.T, level int32, settings ...string) (c caller, err e
 		t: t, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
 		header: http.Header{"Content-Type": {"application/json"}},
 	}
-	o.DataDir, o.Logger, o.DiskWatermark, o.DiskCleaning = t.TempDir(), slog.New(slog.DiscardHandler), 100, 100
-	o.InitialFeatureLevel = level
+	o.DataDir = t.TempDir()
+	o.Logger = slog.New(slog.DiscardHandler)
+	o.Storage.DiskWatermark = 100
+	o.Storage.DiskCleaning = 100
+	o.Cluster.InitialFeatureLevel = level
 	web := func(a *broker.API) http.Handler {
 		c.handler = New(a)
 		return c.handler

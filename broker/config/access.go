@@ -22,7 +22,8 @@ const (
 
 // UnprotectedListeners returns the listeners on which remote clients have full access without authentication.
 func (o *Options) UnprotectedListeners() (names []string) {
-	if o.Permissions.On && !slices.Contains(authorizer.ParsePrincipals(o.Permissions.SuperUsers), sasl.Anonymous) {
+	if o.Security.Permissions.On &&
+		!slices.Contains(authorizer.ParsePrincipals(o.Security.Permissions.SuperUsers), sasl.Anonymous) {
 		return nil
 	}
 	for _, l := range o.Listeners {
@@ -38,10 +39,10 @@ func (o *Options) acceptsAnonymous(l Listener) bool {
 	authenticated := l.SASL || l.TLS && o.TLSOf(l).ClientAuth == ClientAuthRequired
 	switch l.Protocol {
 	case RocketMQ, NameServer, GRPC:
-		authenticated = o.Signatures.Required || o.RocketMQTLS.Mode == TLSEnforcing &&
-			o.RocketMQTLS.ClientAuth == ClientAuthRequired && o.RocketMQTLS.CheckClients
+		authenticated = o.Security.Signatures.Required || o.Security.RocketMQTLS.Mode == TLSEnforcing &&
+			o.Security.RocketMQTLS.ClientAuth == ClientAuthRequired && o.Security.RocketMQTLS.CheckClients
 	case HTTP:
-		return !authenticated && o.APIAccess == AccessOpen
+		return !authenticated && o.HTTP.APIAccess == AccessOpen
 	case Controller, Registry: // the registry is only as open as the other listeners; see LoginRequired
 		return false
 	}
@@ -56,8 +57,8 @@ func (o *Options) LoginRequired(at Listener) bool {
 	})
 }
 
-// RegistryLoginRequired is LoginRequired for the schema registry. On a gRPC listener that authenticates its clients, the
-// registry does so too, because that port may be reachable from more networks than the open ones.
+// RegistryLoginRequired is LoginRequired for the schema registry. On a gRPC listener that authenticates its clients,
+// the registry does so too, because that port may be reachable from more networks than the open ones.
 func (o *Options) RegistryLoginRequired(at Listener) bool {
 	return o.LoginRequired(at) || at.Protocol == GRPC && !o.acceptsAnonymous(at)
 }
@@ -68,7 +69,7 @@ func (o *Options) KnowsHost(header string) bool {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return true
 	}
-	known := append(split(o.APIHosts), "localhost", o.RocketMQHost)
+	known := append(split(o.HTTP.APIHosts), "localhost", o.RocketMQ.Host)
 	for _, l := range o.Listeners {
 		known = append(known, l.Host, l.AdvertisedHost)
 	}
@@ -87,10 +88,10 @@ func (o *Options) KnowsRegistryHost(header string) bool {
 // AcceptsPasswords is false if a password would be weaker than the authentication of every other listener, unless the
 // operator has opened the API.
 func (o *Options) AcceptsPasswords() bool {
-	return o.APIAccess == AccessLogin || o.APIAccess == AccessOpen ||
+	return o.HTTP.APIAccess == AccessLogin || o.HTTP.APIAccess == AccessOpen ||
 		slices.ContainsFunc(o.Listeners, func(l Listener) bool {
 			byPassword := l.SASL && o.LoginsOf(l).Mechanisms != sasl.OAuthBearer &&
 				(!l.TLS || o.TLSOf(l).ClientAuth != ClientAuthRequired)
-			return o.acceptsAnonymous(l) || byPassword || l.ForRocketMQ() && o.Signatures.Required
+			return o.acceptsAnonymous(l) || byPassword || l.ForRocketMQ() && o.Security.Signatures.Required
 		})
 }

@@ -80,7 +80,7 @@ func TestAuthorizerSettings(t *testing.T) {
 		o, err := merge("authorizer.class.name="+class, "super.users= User:admin; User:CN=ops ;",
 			"allow.everyone.if.no.acl.found=true")
 		must.OK(t, err)
-		if p := o.Permissions; !p.On || !p.AllowWithoutRules {
+		if p := o.Security.Permissions; !p.On || !p.AllowWithoutRules {
 			t.Errorf("%s: %+v", class, p)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 func (o *Options) Advertised(l Listener, bound int) (host string, port int) {
 	host, port = l.AdvertisedHost, l.AdvertisedPort
 	if host == "" && l.ForRocketMQ() {
-		host = o.RocketMQHost
+		host = o.RocketMQ.Host
 	}
 	if host == "" {
 		host = l.Host

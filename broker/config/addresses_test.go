@@ -27,7 +27,7 @@ func TestAdvertisedAddress(t *testing.T) {
 		{Listener{Host: "127.0.0.1", Protocol: RocketMQ}, "rocket.example", bound},
 		{Listener{Host: "127.0.0.1", Protocol: NameServer, AdvertisedHost: "broker.example"}, "broker.example", bound},
 	}
-	o := Options{RocketMQHost: "rocket.example"}
+	o := Options{RocketMQ: RocketMQOptions{Host: "rocket.example"}}
 	for _, test := range tests {
 		if host, port := o.Advertised(test.l, bound); host != test.host || port != test.port {
 			t.Errorf("%+v advertises %s:%s", test.l, host, strconv.Itoa(port))

@@ -23,14 +23,14 @@ type AuthorizerOptions struct {
 
 // authorizerField accepts Apache Kafka's ACL authorizers, including those of older versions.
 var authorizerField = field{controller.TypeString, func(o *Options) string {
-	if o.Permissions.On {
+	if o.Security.Permissions.On {
 		return standardAuthorizer
 	}
 	return ""
 }, func(o *Options, text string) error {
 	switch text {
 	case "", standardAuthorizer, "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer":
-		o.Permissions.On = text != ""
+		o.Security.Permissions.On = text != ""
 		return nil
 	}
 	return fmt.Errorf("authorizer %q is not supported because Java classes cannot be loaded; use %s", text,

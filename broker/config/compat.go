@@ -50,7 +50,8 @@ type ValueCondition struct {
 // aclsOffOrConfigured matches values that disable ACLs, and any value if authorization and request signing are enabled.
 var aclsOffOrConfigured = ValueCondition{"the value is empty or false, or authorizer.class.name and " +
 	"authenticationEnabled are set", func(value string, o *Options) bool {
-	return value == "" || strings.EqualFold(value, "false") || o.Permissions.On && o.Signatures.Required
+	return value == "" || strings.EqualFold(value, "false") || o.Security.Permissions.On &&
+		o.Security.Signatures.Required
 }}
 
 func isOneOf(values ...string) ValueCondition {
@@ -65,7 +66,8 @@ func isOneOf(values ...string) ValueCondition {
 
 // inCluster reports whether the options configure other nodes to replicate with.
 func inCluster(o *Options) bool {
-	return len(o.Bootstrap) > 1 || slices.ContainsFunc(o.Voters, func(v Voter) bool { return v.NodeID != o.NodeID })
+	return len(o.Cluster.Bootstrap) > 1 ||
+		slices.ContainsFunc(o.Cluster.Voters, func(v Voter) bool { return v.NodeID != o.NodeID })
 }
 
 var isInCluster = ValueCondition{"controller.quorum.voters lists other nodes", func(_ string, o *Options) bool {
@@ -83,7 +85,7 @@ func isOneOfOrInCluster(values ...string) ValueCondition {
 // tlsOffOrEnforced matches values that disable TLS, and any value if TLS is required for all RocketMQ clients.
 var tlsOffOrEnforced = ValueCondition{"the value is empty or false, or tls.server.mode is enforcing",
 	func(value string, o *Options) bool {
-		return value == "" || strings.EqualFold(value, "false") || o.RocketMQTLS.Mode == TLSEnforcing
+		return value == "" || strings.EqualFold(value, "false") || o.Security.RocketMQTLS.Mode == TLSEnforcing
 	}}
 
 // peersPlainOrSecured matches values that request plaintext between nodes, and any value if peer connections use TLS or

@@ -32,7 +32,7 @@ func ParseConnectionOverrides(list string) (map[netip.Addr]int, error) {
 }
 
 // connectionsField holds the per-address overrides of the connection limit.
-var connectionsField = parsedText(controller.TypeList, func(o *Options) *string { return &o.MaxConnectionsOf },
+var connectionsField = parsedText(controller.TypeList, func(o *Options) *string { return &o.Connections.MaxOf },
 	func(text string) (string, error) {
 		_, err := ParseConnectionOverrides(text)
 		return text, err

@@ -63,7 +63,7 @@ func (o *Options) resolveHTTPListener(given []GivenSetting, chosen map[*Setting]
 	named, isNamed := chosen[mustFind("listeners")]
 	isNamed = isNamed && !named.Fallback && o.hasListener(HTTP)
 	switch {
-	case isNamed && o.NoHTTP:
+	case isNamed && o.HTTP.Disabled:
 		return fmt.Errorf(
 			"http.enable is false (%s), but listeners (%s) includes an HTTP listener: remove one of the two",
 			o.Given["http.enable"], named.Source)
@@ -71,7 +71,7 @@ func (o *Options) resolveHTTPListener(given []GivenSetting, chosen map[*Setting]
 		return nil
 	}
 	o.Listeners = slices.DeleteFunc(slices.Clone(o.Listeners), isHTTP)
-	if l, ok := defaultHTTP(given); ok && !o.NoHTTP && o.listener(l.Name) < 0 {
+	if l, ok := defaultHTTP(given); ok && !o.HTTP.Disabled && o.listener(l.Name) < 0 {
 		o.Listeners = append(o.Listeners, l)
 	}
 	return nil

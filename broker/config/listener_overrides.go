@@ -37,8 +37,8 @@ func (o *Options) applyListenerOverrides(chosen map[string]map[*Setting]GivenSet
 		}
 		var own Options
 		if i >= 0 {
-			own.TLS = o.TLSOf(o.Listeners[i])
-			own.Logins = o.LoginsOf(o.Listeners[i])
+			own.Security.TLS = o.TLSOf(o.Listeners[i])
+			own.Security.Logins = o.LoginsOf(o.Listeners[i])
 		}
 		secures, logsIn := false, false
 		for s := range AllSettings {
@@ -58,10 +58,10 @@ func (o *Options) applyListenerOverrides(chosen map[string]map[*Setting]GivenSet
 		}
 		o.Listeners = slices.Clone(o.Listeners)
 		if secures {
-			o.Listeners[i].OwnTLS = &own.TLS
+			o.Listeners[i].OwnTLS = &own.Security.TLS
 		}
 		if logsIn {
-			o.Listeners[i].OwnLogins = &own.Logins
+			o.Listeners[i].OwnLogins = &own.Security.Logins
 		}
 	}
 	return nil

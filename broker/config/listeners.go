@@ -329,7 +329,7 @@ var rocketPortField = field{controller.TypeInt, func(o *Options) string {
 }}
 
 // advertisedHostField is a host without a port. An IPv6 address is stored without brackets.
-var advertisedHostField = parsedText(controller.TypeString, func(o *Options) *string { return &o.RocketMQHost },
+var advertisedHostField = parsedText(controller.TypeString, func(o *Options) *string { return &o.RocketMQ.Host },
 	func(host string) (string, error) { return hostport.Host(host), nil })
 
 func rocketBindHost(o *Options) string {

@@ -150,8 +150,9 @@ func TestIPv6Addresses(t *testing.T) {
 			t.Error(err)
 			continue
 		}
-		got := fmt.Sprint(o.Listeners[0].Host, o.Listeners[0].AdvertisedHost, o.RocketMQHost, o.Voters[0].Address,
-			o.Bootstrap)
+		got := fmt.Sprint(o.Listeners[0].Host, o.Listeners[0].AdvertisedHost, o.RocketMQ.Host,
+			o.Cluster.Voters[0].Address,
+			o.Cluster.Bootstrap)
 		if want := "2001:db8::12001:db8::12001:db8::1[2001:db8::1]:9093[[2001:db8::1]:9093]"; got != want {
 			t.Errorf("%s: %s, want %s", written, got, want)
 		}

@@ -58,8 +58,8 @@ func (o *Options) addExtraDirs(given []GivenSetting, dataDir GivenSetting) error
 		}
 		o.ExtraDirs, o.Given[extraDirsSetting] = extra, a.Source
 	}
-	if o.Given["shards.per.node"] == "" && len(o.Voters) <= 1 && len(o.Bootstrap) == 0 {
-		o.ShardsPerNode = min(1+len(o.ExtraDirs), int(mustFind("shards.per.node").Max))
+	if o.Given["shards.per.node"] == "" && len(o.Cluster.Voters) <= 1 && len(o.Cluster.Bootstrap) == 0 {
+		o.Placement.ShardsPerNode = min(1+len(o.ExtraDirs), int(mustFind("shards.per.node").Max))
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func (o *Options) MessageCapacity() int {
 		return o.messageCapacity
 	}
 	affordable := min(LargestMessage, o.MemoryBytes/32-MessageOverhead)
-	return max(o.MaxMessageBytes, int(affordable))
+	return max(o.Topics.MaxMessageBytes, int(affordable))
 }
 
 // FixMessageCapacity keeps MessageCapacity at its current value, because a running node cannot resize its buffers.
@@ -68,7 +68,7 @@ func (o *Options) PeerQueueBytes() int64 { return o.memoryShare(64, int64(o.comm
 
 // CleanerOptions returns the resource limits of compaction.
 func (o *Options) CleanerOptions() rocketcore.CleanerOptions {
-	c := o.Cleaner
+	c := o.Storage.Cleaner
 	c.Memory, c.IdleProcessors = min(c.Memory, o.memoryShare(16, 1<<20, math.MaxInt64)), o.IdleProcessors
 	return c
 }
@@ -95,14 +95,14 @@ const maxFetchBytes = 55 << 20
 // FetchLimits returns the memory for all Fetch responses, and the maximum size of one.
 func (o *Options) FetchLimits() (total int64, response int) {
 	total = o.memoryShare(16, 8<<20, 256<<20)
-	return total, min(o.FetchBytes, maxFetchBytes, int(total))
+	return total, min(o.Kafka.FetchBytes, maxFetchBytes, int(total))
 }
 
 // fetchField reports the configured value capped by the memory budget.
 var fetchField = field{controller.TypeLong, func(o *Options) string {
 	_, response := o.FetchLimits()
 	return strconv.Itoa(response)
-}, number(func(o *Options) *int { return &o.FetchBytes }).set}
+}, number(func(o *Options) *int { return &o.Kafka.FetchBytes }).set}
 
 // proposalBytes limits the bytes queued for a shard's log. Two write rounds keep the disk busy. More would only wait
 // and be evicted from the CPU caches before being written, so the limit grows with the number of CPUs. One command is

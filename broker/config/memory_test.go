@@ -13,7 +13,7 @@ import (
 func TestMemoryLimitsAreConsistent(t *testing.T) {
 	for _, bytes := range []int64{16 << 20, 64 << 20, 512 << 20, 4 << 30, 1 << 40} {
 		for _, message := range []int{1 << 10, 4 << 20, 32 << 20} {
-			o := Options{MemoryBytes: bytes, MaxMessageBytes: message}.WithDefaults()
+			o := Options{MemoryBytes: bytes, Topics: TopicOptions{MaxMessageBytes: message}}.WithDefaults()
 			must.OK(t, o.Validate())
 			for _, w := range []wire.Options{{}, remoting.ListenerOptions(wire.Options{})} {
 				limit := w.MaxFrameBytes

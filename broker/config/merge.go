@@ -66,11 +66,11 @@ func MergeSettings(given []GivenSetting) (o Options, err error) {
 		return o, err
 	}
 	o.warnCleartextPasswords()
-	for _, problem := range SuperUserProblems(o.Permissions.SuperUsers) {
+	for _, problem := range SuperUserProblems(o.Security.Permissions.SuperUsers) {
 		o.warn("%s", problem)
 	}
 	o.warnUnmetReplicationFactor(given)
-	if source := o.Given["log.retention.ms"]; source != "" && o.RetentionTime == 0 && !o.KeepAll {
+	if source := o.Given["log.retention.ms"]; source != "" && o.Topics.RetentionTime == 0 && !o.Topics.KeepAll {
 		// Kafka rejects this value
 		o.warn("retention is 0 (%s): records are deleted soon after they are stored; use -1 to keep them forever",
 			source)

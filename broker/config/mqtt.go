@@ -101,9 +101,9 @@ func (o *Options) mqttDefaults() mqttcompat.Options {
 // MQTTOptions returns the options of the MQTT front. tokens returns the validator for a listener's tokens.
 func (o *Options) MQTTOptions(tokens func(TokenOptions) sasl.Tokens) mqttcompat.Options {
 	m := o.MQTT
-	m.NodeQueuedBytes, m.MaxPacketBytes = o.memoryShare(16, 8<<20, 256<<20), o.MaxMessageBytes
-	m.Partitions = o.Partitions
-	m.NoAutoCreate = o.NoKafkaAutoCreate
+	m.NodeQueuedBytes, m.MaxPacketBytes = o.memoryShare(16, 8<<20, 256<<20), o.Topics.MaxMessageBytes
+	m.Partitions = o.Topics.Partitions
+	m.NoAutoCreate = o.Kafka.NoAutoCreate
 	m.Logins = map[string]mqttcompat.Login{}
 	for _, l := range o.Listeners {
 		if with := o.LoginsOf(l); l.Protocol == MQTT && l.SASL {

@@ -11,8 +11,8 @@ func TestInvalidOptions(t *testing.T) {
 		want   string
 	}{
 		{func(o *Options) { o.NodeID = -1 }, "node.id"},
-		{func(o *Options) { o.MaxMessageBytes = 200 << 20 }, "message.max.bytes"},
-		{func(o *Options) { o.DiskWatermark = 101 }, "log.disk.high.watermark"},
+		{func(o *Options) { o.Topics.MaxMessageBytes = 200 << 20 }, "message.max.bytes"},
+		{func(o *Options) { o.Storage.DiskWatermark = 101 }, "log.disk.high.watermark"},
 		{func(o *Options) { o.Listeners[1].Name = o.Listeners[0].Name }, "twice"},
 		{func(o *Options) { o.Listeners[0].Protocol = "SSL" }, `"SSL" is not supported`},
 		{func(o *Options) { o.Listeners = o.Listeners[4:] }, "at least one Kafka or RocketMQ listener"},

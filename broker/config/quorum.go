@@ -29,12 +29,12 @@ func parseAddress(address string) (string, bool) {
 // votersField holds a cluster's initial voters, in the format of Kafka's controller.quorum.voters.
 var votersField = field{controller.TypeList, func(o *Options) string {
 	var all []string
-	for _, v := range o.Voters {
+	for _, v := range o.Cluster.Voters {
 		all = append(all, fmt.Sprintf("%d@%s", v.NodeID, v.Address))
 	}
 	return strings.Join(all, ",")
 }, func(o *Options, text string) error {
-	o.Voters = nil
+	o.Cluster.Voters = nil
 	for _, item := range split(text) {
 		number, written, _ := strings.Cut(item, "@")
 		id, err := strconv.ParseUint(number, 10, 31)
@@ -42,7 +42,7 @@ var votersField = field{controller.TypeList, func(o *Options) string {
 		if err != nil || !ok {
 			return fmt.Errorf("%q is not of the form ID@host:port%s", item, hostport.Hint(written))
 		}
-		o.Voters = append(o.Voters, Voter{NodeID: int32(id), Address: address})
+		o.Cluster.Voters = append(o.Cluster.Voters, Voter{NodeID: int32(id), Address: address})
 	}
 	return nil
 }}
@@ -50,9 +50,9 @@ var votersField = field{controller.TypeList, func(o *Options) string {
 // addressesField holds the addresses of a cluster's initial nodes, in the format of Kafka's
 // controller.quorum.bootstrap.servers.
 var addressesField = field{controller.TypeList, func(o *Options) string {
-	return strings.Join(o.Bootstrap, ",")
+	return strings.Join(o.Cluster.Bootstrap, ",")
 }, func(o *Options, text string) error {
-	o.Bootstrap = nil
+	o.Cluster.Bootstrap = nil
 	for _, item := range split(text) {
 		address, ok := parseAddress(strings.ToLower(item))
 		switch {
@@ -60,8 +60,8 @@ var addressesField = field{controller.TypeList, func(o *Options) string {
 			return fmt.Errorf("%q contains a node id; use controller.quorum.voters for addresses with ids", item)
 		case !ok:
 			return fmt.Errorf("%q is not of the form host:port%s", item, hostport.Hint(item))
-		case !slices.Contains(o.Bootstrap, address):
-			o.Bootstrap = append(o.Bootstrap, address)
+		case !slices.Contains(o.Cluster.Bootstrap, address):
+			o.Cluster.Bootstrap = append(o.Cluster.Bootstrap, address)
 		}
 	}
 	return nil
@@ -69,21 +69,21 @@ var addressesField = field{controller.TypeList, func(o *Options) string {
 
 // validateVoters validates the initial voters.
 func (o *Options) validateVoters() error {
-	n := len(o.Voters)
+	n := len(o.Cluster.Voters)
 	if n == 0 {
 		return nil
 	}
 	if n != 1 && n != 3 && n != 5 {
 		return fmt.Errorf("controller.quorum.voters lists %d nodes, but must list 1, 3 or 5", n)
 	}
-	for i, v := range o.Voters {
-		if slices.ContainsFunc(o.Voters[:i], func(other Voter) bool {
+	for i, v := range o.Cluster.Voters {
+		if slices.ContainsFunc(o.Cluster.Voters[:i], func(other Voter) bool {
 			return other.NodeID == v.NodeID || other.Address == v.Address
 		}) {
 			return fmt.Errorf("controller.quorum.voters lists node %d or its address twice", v.NodeID)
 		}
 	}
-	alone := n == 1 && o.Voters[0].NodeID == o.NodeID
+	alone := n == 1 && o.Cluster.Voters[0].NodeID == o.NodeID
 	if !alone && !o.hasListener(Controller) {
 		return fmt.Errorf("controller.quorum.voters lists other nodes, but listeners has no %s listener for "+
 			"connections between nodes", Controller)
@@ -108,7 +108,7 @@ var rolesField = field{controller.TypeList, func(o *Options) string {
 
 // validateRole rejects settings that conflict with the node's role.
 func (o *Options) validateRole() error {
-	votes := slices.ContainsFunc(o.Voters, func(v Voter) bool { return v.NodeID == o.NodeID })
+	votes := slices.ContainsFunc(o.Cluster.Voters, func(v Voter) bool { return v.NodeID == o.NodeID })
 	switch o.Role {
 	case image.BrokerRole:
 		if votes {
@@ -116,7 +116,7 @@ func (o *Options) validateRole() error {
 				"process.roles is broker, but controller.quorum.voters lists this node (%d): a broker cannot vote",
 				o.NodeID)
 		}
-		if len(o.Voters)+len(o.Bootstrap) == 0 {
+		if len(o.Cluster.Voters)+len(o.Cluster.Bootstrap) == 0 {
 			return errors.New("process.roles is broker, but controller.quorum.voters lists no controllers")
 		}
 	case image.ControllerRole:

@@ -15,12 +15,12 @@ const kafkaReplicationFactor = "default.replication.factor"
 
 // replicationField is the setting shard.replication.factor.
 var replicationField = field{controller.TypeInt, func(o *Options) string {
-	return strconv.Itoa(o.ReplicationFactor)
+	return strconv.Itoa(o.Placement.ReplicationFactor)
 }, func(o *Options, text string) (err error) {
 	if text == "4" {
 		return errors.New("4 replicas tolerate no more failures than 3; use 3 or 5")
 	}
-	o.ReplicationFactor, err = strconv.Atoi(text)
+	o.Placement.ReplicationFactor, err = strconv.Atoi(text)
 	return err
 }}
 
@@ -46,8 +46,8 @@ func (o *Options) warnUnmetReplicationFactor(given []GivenSetting) {
 		case n > 1 && !inCluster(o):
 			o.warn("%s is %d, but a single node keeps one replica; list the other nodes in controller.quorum.voters",
 				a.Name, n)
-		case n > o.ReplicationFactor:
-			o.warn("%s is %d, but shards have at most %d replicas", a.Name, n, o.ReplicationFactor)
+		case n > o.Placement.ReplicationFactor:
+			o.warn("%s is %d, but shards have at most %d replicas", a.Name, n, o.Placement.ReplicationFactor)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func (o *Options) LoginsOf(l Listener) SASLOptions {
 	if l.OwnLogins != nil {
 		return *l.OwnLogins
 	}
-	return o.Logins
+	return o.Security.Logins
 }
 
 // Offers reports whether the clients of a listener can authenticate with a SASL mechanism.
@@ -96,7 +96,7 @@ func (o *Options) validateLogins() error {
 // warnCleartextPasswords warns of listeners that receive passwords in cleartext.
 func (o *Options) warnCleartextPasswords() {
 	for _, l := range o.Listeners {
-		if l.Protocol == HTTP && !l.TLS && o.APIAccess == AccessLogin && !hostport.IsLoopback(l.Host) {
+		if l.Protocol == HTTP && !l.TLS && o.HTTP.APIAccess == AccessLogin && !hostport.IsLoopback(l.Host) {
 			o.warn("console users send passwords in cleartext to listener %s: use HTTPS", l.Name)
 		}
 		if l.Protocol == MQTT && l.SASL && !l.TLS && !hostport.IsLoopback(l.Host) {
@@ -109,7 +109,7 @@ func (o *Options) warnCleartextPasswords() {
 }
 
 // mechanismsField holds the enabled SASL mechanisms.
-var mechanismsField = parsedText(controller.TypeList, func(o *Options) *string { return &o.Logins.Mechanisms },
+var mechanismsField = parsedText(controller.TypeList, func(o *Options) *string { return &o.Security.Logins.Mechanisms },
 	parseMechanisms)
 
 func parseMechanisms(text string) (string, error) {

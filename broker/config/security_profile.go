@@ -50,9 +50,9 @@ type SecurityProfile struct {
 // SecurityProfile returns the node's profile.
 func (o *Options) SecurityProfile() SecurityProfile {
 	p := SecurityProfile{
-		Broker: o.Role != image.ControllerRole, Authorizer: o.Permissions.On,
-		SuperUsers:       authorizer.ParsePrincipals(o.Permissions.SuperUsers),
-		AllowWithoutACLs: o.Permissions.AllowWithoutRules,
+		Broker: o.Role != image.ControllerRole, Authorizer: o.Security.Permissions.On,
+		SuperUsers:       authorizer.ParsePrincipals(o.Security.Permissions.SuperUsers),
+		AllowWithoutACLs: o.Security.Permissions.AllowWithoutRules,
 	}
 	for _, l := range o.Listeners {
 		exposure, anonymous := ExposedRemotely, o.acceptsAnonymous(l)
@@ -68,7 +68,7 @@ func (o *Options) SecurityProfile() SecurityProfile {
 		case l.ForRocketMQ():
 			p.RocketMQ = true
 			p.RocketMQAuthenticates = !anonymous
-			p.RocketMQTLS = o.RocketMQTLS.Mode == TLSEnforcing
+			p.RocketMQTLS = o.Security.RocketMQTLS.Mode == TLSEnforcing
 			p.Authenticates = p.Authenticates || !anonymous
 		case l.Protocol == MQTT:
 			p.Authenticates = p.Authenticates || !anonymous
@@ -89,7 +89,7 @@ func (o *Options) SecurityProfile() SecurityProfile {
 // AuthenticatesNodes reports whether a controller listener accepts only nodes with a certificate.
 func (o *Options) AuthenticatesNodes(l Listener) bool {
 	auth := o.TLSOf(l).ClientAuth
-	return l.TLS && !o.PermissiveNodeTLS && auth != ClientAuthNone && auth != ClientAuthRequested
+	return l.TLS && !o.Security.PermissiveNodeTLS && auth != ClientAuthNone && auth != ClientAuthRequested
 }
 
 // Secured reports whether the node authenticates or authorizes clients.

@@ -240,8 +240,9 @@ func TestAliasPrecedence(t *testing.T) {
 func TestLogDirsList(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "a,b")
 	given := []GivenSetting{{Name: "log.dirs", Value: name, Source: "p"}}
-	if o, err := MergeSettings(given); err != nil || strings.Join(o.LogDirs(), ",") != name || o.ShardsPerNode != 2 {
-		t.Errorf("%q with %d shards, %v", o.LogDirs(), o.ShardsPerNode, err)
+	if o, err := MergeSettings(given); err != nil || strings.Join(o.LogDirs(), ",") != name ||
+		o.Placement.ShardsPerNode != 2 {
+		t.Errorf("%q with %d shards, %v", o.LogDirs(), o.Placement.ShardsPerNode, err)
 	}
 	for list, want := range map[string]string{"a,b,a/": "are the same", "a,a/b": "one contains the other"} {
 		if _, err := MergeSettings([]GivenSetting{{Name: "log.dirs", Value: list}}); err == nil ||

@@ -47,6 +47,6 @@ func (s *Signatures) Keys(fs vfs.FS) (*passwords.Keys, error) {
 // MustSign reports whether clients of a listener must sign requests. duolog's tools can connect through Kafka
 // listeners, which have their own authentication.
 func (o *Options) MustSign(listener string) bool {
-	return o.Signatures.Required && listener != image.APIListener &&
+	return o.Security.Signatures.Required && listener != image.APIListener &&
 		!slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.Name == listener && l.Protocol == Kafka })
 }

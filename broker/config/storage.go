@@ -20,51 +20,51 @@ const MaxRetentionMs = (1<<63 - 1) / int64(time.Millisecond)
 func (o Options) TopicDefaults() image.Settings {
 	s := image.DefaultSettings()
 	s.RetentionMs = -1
-	if o.RetentionTime >= 0 {
-		s.RetentionMs = o.RetentionTime.Milliseconds()
+	if o.Topics.RetentionTime >= 0 {
+		s.RetentionMs = o.Topics.RetentionTime.Milliseconds()
 	}
-	s.KeepAll, s.RetentionBytes = o.KeepAll, o.RetentionBytes
-	s.Compact, s.Compaction = o.Compact, o.Compaction
-	s.SegmentBytes, s.SegmentMs = o.SegmentBytes, o.SegmentMs
-	s.MaxMessageBytes = int32(o.MaxMessageBytes)
-	s.Compression, s.Levels = o.Compression, o.CompressionLevels
-	s.LogAppendTime = o.LogAppendTime
-	s.TimestampBeforeMaxMs = o.TimestampBeforeMs
-	s.TimestampAfterMaxMs = o.TimestampAfterMs
+	s.KeepAll, s.RetentionBytes = o.Topics.KeepAll, o.Topics.RetentionBytes
+	s.Compact, s.Compaction = o.Topics.Compact, o.Topics.Compaction
+	s.SegmentBytes, s.SegmentMs = o.Storage.SegmentBytes, o.Topics.SegmentMs
+	s.MaxMessageBytes = int32(o.Topics.MaxMessageBytes)
+	s.Compression, s.Levels = o.Topics.Compression, o.Topics.CompressionLevels
+	s.LogAppendTime = o.Topics.LogAppendTime
+	s.TimestampBeforeMaxMs = o.Topics.TimestampBeforeMs
+	s.TimestampAfterMaxMs = o.Topics.TimestampAfterMs
 	return s
 }
 
 // policyField is the cleanup policy: a list, which may be empty.
 var policyField = field{controller.TypeList, func(o *Options) string {
 	var policies []string
-	if o.Compact {
+	if o.Topics.Compact {
 		policies = append(policies, image.CompactPolicy)
 	}
-	if !o.KeepAll {
+	if !o.Topics.KeepAll {
 		policies = append(policies, image.DeletePolicy)
 	}
 	return strings.Join(policies, ",")
 }, func(o *Options, text string) error {
 	compacts, deletes := image.ParseCleanupPolicy(text)
-	o.Compact, o.KeepAll = compacts, !deletes
+	o.Topics.Compact, o.Topics.KeepAll = compacts, !deletes
 	return nil
 }}
 
 // partitionsField also sets the maximum number of queues of a topic that a RocketMQ producer creates.
 var partitionsField = field{controller.TypeLong, func(o *Options) string {
-	return fmt.Sprint(o.Partitions)
+	return fmt.Sprint(o.Topics.Partitions)
 }, func(o *Options, text string) error {
 	n, err := strconv.ParseInt(text, 10, 32)
-	o.Partitions, o.Queues = int32(n), int32(n)
+	o.Topics.Partitions, o.Topics.Queues = int32(n), int32(n)
 	return err
 }}
 
 // StoreOptions returns the storage options of shards. The memory budget limits proposals, the log tail and caches.
 func (o *Options) StoreOptions() rocketcore.Options {
 	s := rocketcore.Options{}.With(o.ShardLimits())
-	s.Log.CommandBytes, s.ProducerExpiry = o.commandBytes(), o.ProducerExpiry
-	s.EraseDelay = o.EraseDelay
-	s.Log.Now, s.Log.HashInterval = o.Now, o.HashInterval
+	s.Log.CommandBytes, s.ProducerExpiry = o.commandBytes(), o.Kafka.ProducerExpiry
+	s.EraseDelay = o.Storage.EraseDelay
+	s.Log.Now, s.Log.HashInterval = o.Now, o.Storage.HashInterval
 	s.Log.ProposalBytes = o.proposalBytes(runtime.GOMAXPROCS(0))
 	s.Log.TailBytes = o.memoryShare(64, 2<<20, 8<<20)
 	s.Log.ApplyBytes = o.memoryShare(64, 2<<20, 32<<20)
@@ -77,14 +77,16 @@ func (o *Options) StoreOptions() rocketcore.Options {
 // ShardLimits returns the options that can change on an open shard.
 func (o *Options) ShardLimits() rocketcore.Limits {
 	l := rocketcore.Limits{
-		MaxDelay: o.MaxDelay, MaxPrepared: o.Transactions.Pending, MetadataBytes: o.MaxOffsetMetadata,
-		RetentionInterval: o.RetentionInterval,
+		MaxDelay: o.RocketMQ.MaxDelay, MaxPrepared: o.RocketMQ.Transactions.Pending,
+		MetadataBytes:     o.Kafka.MaxOffsetMetadata,
+		RetentionInterval: o.Storage.RetentionInterval,
 		Log: raftlog.Live{
-			Flush: raftlog.FlushSync, SegmentBytes: o.SegmentBytes, SnapshotBytesPerSecond: o.MoveBytesPerSecond,
-			NoReadAhead: o.NoReadAhead, NoDirect: o.NoDirectWrites,
+			Flush: raftlog.FlushSync, SegmentBytes: o.Storage.SegmentBytes,
+			SnapshotBytesPerSecond: o.Placement.MoveBytesPerSecond,
+			NoReadAhead:            o.Storage.NoReadAhead, NoDirect: o.Storage.NoDirectWrites,
 		},
 	}
-	if o.AsyncFlush {
+	if o.Storage.AsyncFlush {
 		l.Log.Flush = raftlog.FlushAsync
 	}
 	return l
@@ -95,16 +97,16 @@ const diskWarning = 5
 
 // LowWatermark returns the disk usage, in percent, at which retention runs immediately.
 func (o *Options) LowWatermark() int {
-	if o.DiskCleaning > 0 {
-		return min(o.DiskCleaning, o.DiskWatermark)
+	if o.Storage.DiskCleaning > 0 {
+		return min(o.Storage.DiskCleaning, o.Storage.DiskWatermark)
 	}
-	return o.DiskWatermark - diskWarning
+	return o.Storage.DiskWatermark - diskWarning
 }
 
 // cleaningField is the low watermark. Unless it is set, it follows the high watermark.
 var cleaningField = field{controller.TypeInt, func(o *Options) string {
 	return strconv.Itoa(max(o.LowWatermark(), 1))
 }, func(o *Options, text string) (err error) {
-	o.DiskCleaning, err = strconv.Atoi(text)
+	o.Storage.DiskCleaning, err = strconv.Atoi(text)
 	return err
 }}

@@ -70,7 +70,7 @@ func (o *Options) TLSOf(l Listener) TLS {
 	if l.OwnTLS != nil {
 		return *l.OwnTLS
 	}
-	t := o.TLS
+	t := o.Security.TLS
 	if l.SASL || l.Protocol == Controller &&
 		slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.TLS && l.Protocol != Controller }) {
 		t.ClientAuth = ""
@@ -81,7 +81,8 @@ func (o *Options) TLSOf(l Listener) TLS {
 // validateTLS rejects TLS settings that no listener would use.
 func (o *Options) validateTLS() error {
 	for _, l := range o.Listeners {
-		if l.Protocol == Controller && !l.TLS && (o.PermissiveNodeTLS || o.Given["controller.tls.mode"] != "") {
+		if l.Protocol == Controller && !l.TLS &&
+			(o.Security.PermissiveNodeTLS || o.Given["controller.tls.mode"] != "") {
 			return fmt.Errorf("controller.tls.mode is set, but listener %s would serve plaintext: set "+
 				"listener.security.protocol.map=%[1]s:%[2]s", l.Name, protocolSSL)
 		}
@@ -92,13 +93,13 @@ func (o *Options) validateTLS() error {
 		if _, err := certificates.ParsePrincipalRules(t.Principals); l.TLS && err != nil {
 			return fmt.Errorf("ssl.principal.mapping.rules: %w", err)
 		}
-		if l.OwnTLS != nil && !l.TLS && !(l.ForRocketMQ() && o.RocketMQTLS.Mode != TLSDisabled) {
+		if l.OwnTLS != nil && !l.TLS && !(l.ForRocketMQ() && o.Security.RocketMQTLS.Mode != TLSDisabled) {
 			return fmt.Errorf("listener %s has TLS settings (listener.name.%s.ssl.…) but would serve plaintext: set "+
 				"listener.security.protocol.map=%[1]s:%[3]s", l.Name, strings.ToLower(l.Name), protocolSSL)
 		}
 	}
 	if slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.TLS }) ||
-		o.Given["tls.server.mode"] != "" && o.RocketMQTLS.Mode != TLSDisabled {
+		o.Given["tls.server.mode"] != "" && o.Security.RocketMQTLS.Mode != TLSDisabled {
 		return nil
 	}
 	for s := range AllSettings {
@@ -222,7 +223,8 @@ func storeType(at func(*Options) *string) field {
 }
 
 // clientAuthField is the client authentication mode for RocketMQ clients, with RocketMQ's values.
-var clientAuthField = bind(controller.TypeString, func(o *Options) *string { return &o.RocketMQTLS.ClientAuth },
+var clientAuthField = bind(controller.TypeString,
+	func(o *Options) *string { return &o.Security.RocketMQTLS.ClientAuth },
 	func(mode string) string {
 		return map[string]string{"": "none", ClientAuthRequested: "optional", ClientAuthRequired: "require"}[mode]
 	}, func(text string) (string, error) {

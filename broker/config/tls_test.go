@@ -33,7 +33,10 @@ func TestPEMEncodings(t *testing.T) {
 			for file, text := range map[string]string{"node.pem": key + certificate, "ca.pem": ca.PEM} {
 				must.OK(t, vfs.WriteFile(fs, file, []byte(saved(text))))
 			}
-			mustSecure(t, &Options{FS: fs, TLS: TLS{Keystore: "node.pem", Truststore: "ca.pem"}})
+			mustSecure(t, &Options{
+				FS:       fs,
+				Security: SecurityOptions{TLS: TLS{Keystore: "node.pem", Truststore: "ca.pem"}},
+			})
 		})
 	}
 	for name, line := range map[string]func(string) string{
@@ -41,7 +44,11 @@ func TestPEMEncodings(t *testing.T) {
 		"a \\n each": func(text string) string { return strings.ReplaceAll(text, "\n", `\n`) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			mustSecure(t, &Options{TLS: TLS{Key: line(key), Chain: line(certificate), Authorities: line(ca.PEM)}})
+			mustSecure(t, &Options{
+				Security: SecurityOptions{
+					TLS: TLS{Key: line(key), Chain: line(certificate), Authorities: line(ca.PEM)},
+				},
+			})
 		})
 	}
 }
@@ -49,7 +56,7 @@ func TestPEMEncodings(t *testing.T) {
 func mustSecure(t *testing.T, o *Options) {
 	t.Helper()
 	if _, err := peer.NewTLS(peer.TLSConfig{Read: func() (certificates.Credentials, error) {
-		return o.TLS.Credentials(o.FS)
+		return o.Security.TLS.Credentials(o.FS)
 	}}); err != nil {
 		t.Error(err)
 	}

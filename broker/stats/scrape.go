@@ -91,7 +91,7 @@ type (
 func (s *Collector) collectTopicMetrics(show metrics.Show) {
 	c := scrape{Collector: s, img: s.node.Metadata.Image(), show: show, now: time.Now().UnixMilli()}
 	c.cluster()
-	limit := max(s.node.Options().MetricsTopics, 0)
+	limit := max(s.node.Options().Monitoring.MetricsTopics, 0)
 	c.countTopics(limit)
 	c.countGroups(limit)
 	c.emitTables()
@@ -99,7 +99,7 @@ func (s *Collector) collectTopicMetrics(show metrics.Show) {
 
 // rocketNode returns the label values that identify a node in RocketMQ's metrics.
 func (s *Collector) rocketNode() []string {
-	return []string{s.node.Options().ClusterName, "broker", strconv.Itoa(int(s.node.Options().NodeID))}
+	return []string{s.node.Options().Cluster.Name, "broker", strconv.Itoa(int(s.node.Options().NodeID))}
 }
 
 // cluster emits the metrics without labels.

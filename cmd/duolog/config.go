@@ -134,7 +134,7 @@ func loadOptions(name string, file []byte, flags *pflag.FlagSet, environ []strin
 		}
 	}
 	o, err = config.MergeSettings(given)
-	o.Notes, o.NewClusterID = append(notes, o.Notes...), newClusterID(environ)
+	o.Notes, o.Cluster.NewID = append(notes, o.Notes...), newClusterID(environ)
 	return o, err
 }
 

@@ -48,7 +48,7 @@ Exit status 1 means that a node would not start; the error gives the reason. Not
 			if err != nil {
 				return err
 			}
-			c := checkResult{Settings: givenSettings(&o), NewCluster: o.NewClusterID, Notes: []string{}}
+			c := checkResult{Settings: givenSettings(&o), NewCluster: o.Cluster.NewID, Notes: []string{}}
 			for _, n := range o.Notes {
 				c.Notes = append(c.Notes, n.Text)
 			}

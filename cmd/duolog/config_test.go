@@ -35,8 +35,9 @@ func TestDefaultsAreValid(t *testing.T) {
 	if err != nil || len(o.Notes) > 0 {
 		t.Fatal(o.Notes, err)
 	}
-	if len(o.Listeners) != 6 || o.DataDir != "data" || o.Partitions != 1 || o.Queues != 8 || o.AsyncFlush ||
-		o.NoKafkaAutoCreate {
+	if len(o.Listeners) != 6 || o.DataDir != "data" || o.Topics.Partitions != 1 || o.Topics.Queues != 8 ||
+		o.Storage.AsyncFlush ||
+		o.Kafka.NoAutoCreate {
 		t.Errorf("defaults are %+v", o)
 	}
 }
@@ -47,9 +48,9 @@ func TestGroupSettings(t *testing.T) {
 		[]string{"KAFKA_OFFSET_METADATA_MAX_BYTES=9", "KAFKA_DELETE_TOPIC_ENABLE=false"}, "--config=p",
 		"--group-min-session-timeout-ms=100")
 	must.OK(t, err)
-	g := o.Groups
+	g := o.Kafka.Groups
 	if g.InitialRebalanceDelay >= 0 || g.OffsetRetention != 90*time.Minute || g.MaxMembers != 3 ||
-		o.MaxOffsetMetadata != 9 || !o.NoDeleteTopics ||
+		o.Kafka.MaxOffsetMetadata != 9 || !o.Kafka.NoDeleteTopics ||
 		g.MinSessionTimeout != 100*time.Millisecond || g.MaxSessionTimeout != 30*time.Minute ||
 		g.RetentionInterval != 10*time.Minute {
 		t.Errorf("%+v, %+v", g, o)

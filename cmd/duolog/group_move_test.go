@@ -29,7 +29,7 @@ func TestBackupDuringGroupMove(t *testing.T) {
 	address, finished := make(chan string, 1), make(chan struct{})
 	var steps []string
 	o.Logger = slog.New(slog.DiscardHandler)
-	o.AfterMoveStep = func(step string) {
+	o.Faults.AfterMoveStep = func(step string) {
 		a := <-address
 		steps = append(steps, step)
 		succeed("backup", filepath.Join(dir, step), "-b", a)

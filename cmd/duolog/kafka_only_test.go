@@ -61,7 +61,7 @@ func TestFallbackConfigFile(t *testing.T) {
 	file, err := openSettingsFile(mountedFile(os.Environ()), nil)
 	must.OK(t, err)
 	o, err := loadOptions(file.name, file.text, newStart().Flags(), os.Environ())
-	if err != nil || o.DataDir != "/var/lib/kafka/data" || o.Partitions != 7 || o.NodeID != 6 {
-		t.Errorf("directory %s, %d partitions, node %d, %v", o.DataDir, o.Partitions, o.NodeID, err)
+	if err != nil || o.DataDir != "/var/lib/kafka/data" || o.Topics.Partitions != 7 || o.NodeID != 6 {
+		t.Errorf("directory %s, %d partitions, node %d, %v", o.DataDir, o.Topics.Partitions, o.NodeID, err)
 	}
 }

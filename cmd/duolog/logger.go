@@ -16,7 +16,7 @@ func newLogger(w writer, o *config.Options) (log *slog.Logger, relog func(level,
 		_ = level.UnmarshalText([]byte(name)) // the name has been validated
 		json.Store(format == "json")
 	}
-	relog(o.LogLevel, o.LogFormat)
+	relog(o.Monitoring.LogLevel, o.Monitoring.LogFormat)
 	h := &slog.HandlerOptions{Level: level, ReplaceAttr: sanitizeAttr}
 	return slog.New(switchableHandler{json, slog.NewJSONHandler(controlEscaper{w}, h), slog.NewTextHandler(w, h)}),
 		relog

@@ -38,7 +38,9 @@ func TestNamesAreEscaped(t *testing.T) {
 		}
 		for _, format := range []string{"text", "json"} {
 			b.Reset()
-			log, _ := newLogger(&b, &config.Options{LogLevel: "info", LogFormat: format})
+			log, _ := newLogger(&b, &config.Options{
+				Monitoring: config.MonitoringOptions{LogLevel: "info", LogFormat: format},
+			})
 			log.Info("a group came", "group", name, "err", errors.New("group "+name+" is odd"))
 			if line := b.String(); strings.Count(line, "\n") != 1 || indexControl(line) >= 0 ||
 				len(line) > 3*maxLogged {

@@ -74,7 +74,7 @@ func TestBackupDuringPartitionMove(t *testing.T) {
 		})
 	}
 	o.Logger = slog.New(slog.DiscardHandler)
-	o.AfterMoveStep = func(step string) {
+	o.Faults.AfterMoveStep = func(step string) {
 		if backup := backups[step]; backup != nil {
 			backup()
 		}

@@ -55,7 +55,7 @@ sources. duolog config explain KEY describes a setting.`,
 			if err != nil {
 				return err
 			}
-			options.Logger, options.Relog = newLogger(cmd.ErrOrStderr(), &options)
+			options.Logger, options.Monitoring.Relog = newLogger(cmd.ErrOrStderr(), &options)
 			options.Version, options.MemoryBytes = version, limitMemory(options.Logger)
 			options.IdleProcessors = idleProcessors(vfs.Disk{}, time.Now)
 			return serve(cmd.Context(), options, file, began, cmd.OutOrStdout())

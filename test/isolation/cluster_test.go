@@ -117,10 +117,10 @@ func nodeOptions(t *testing.T, node int, peers []string, key string) config.Opti
 	}
 	o, err := config.MergeSettings(given)
 	must.OK(t, err)
-	o.DataDir, o.SegmentBytes = t.TempDir(), 12<<20
+	o.DataDir, o.Storage.SegmentBytes = t.TempDir(), 12<<20
 	o.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
-	o.ShutdownForwarding = -1
-	o.DiskWatermark, o.DiskCleaning, o.DrainTimeout = 100, 100, 1
+	o.RocketMQ.ShutdownForwarding = -1
+	o.Storage.DiskWatermark, o.Storage.DiskCleaning, o.DrainTimeout = 100, 100, 1
 	return o
 }
 

@@ -81,10 +81,13 @@ func TestAuthorization(t *testing.T) {
 	n := embedded.Open(t, config.Options{
 		DataDir:   filepath.Join(dir, "data"),
 		Listeners: []config.Listener{{Name: "CLIENTS", Protocol: config.Kafka, TLS: true, Host: "127.0.0.1"}},
-		TLS: config.TLS{
-			Keystore: filepath.Join(dir, "node.pem"), Truststore: filepath.Join(dir, "ca.pem"), ClientAuth: "required",
+		Security: config.SecurityOptions{
+			TLS: config.TLS{
+				Keystore: filepath.Join(dir, "node.pem"), Truststore: filepath.Join(dir, "ca.pem"),
+				ClientAuth: "required",
+			},
+			Permissions: config.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS"},
 		},
-		Permissions: config.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS"},
 	})
 	root := kadm.NewClient(franz(t, n))
 	connect := map[string]func(t *testing.T, address string, own *tls.Config) actor{

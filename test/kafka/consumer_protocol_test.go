@@ -17,10 +17,14 @@ import (
 func openForConsumerGroups(t *testing.T) *embedded.Broker {
 	t.Helper()
 	const often = 20 * time.Millisecond
-	return embedded.Open(t, config.Options{Groups: group.Options{
-		InitialRebalanceDelay: -1, MinSessionTimeout: 100 * time.Millisecond, ConsumerInterval: often,
-		MinConsumerInterval: often,
-	}})
+	return embedded.Open(t, config.Options{
+		Kafka: config.KafkaOptions{
+			Groups: group.Options{
+				InitialRebalanceDelay: -1, MinSessionTimeout: 100 * time.Millisecond, ConsumerInterval: often,
+				MinConsumerInterval: often,
+			},
+		},
+	})
 }
 
 func describeConsumers(t *testing.T, n *embedded.Broker, name string) kadm.DescribedConsumerGroup {

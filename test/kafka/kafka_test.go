@@ -30,7 +30,11 @@ const hangTimeout = 5 * time.Minute
 func openForGroups(t *testing.T) *embedded.Broker {
 	t.Helper()
 	return embedded.Open(t,
-		config.Options{Groups: group.Options{InitialRebalanceDelay: -1, MinSessionTimeout: 100 * time.Millisecond}})
+		config.Options{
+			Kafka: config.KafkaOptions{
+				Groups: group.Options{InitialRebalanceDelay: -1, MinSessionTimeout: 100 * time.Millisecond},
+			},
+		})
 }
 
 // franz connects a franz-go client that is closed when the test ends.

@@ -46,11 +46,13 @@ func TestOAuthTokens(t *testing.T) {
 		return signed + "." + b64(signature)
 	}
 	n := embedded.Open(t, config.Options{
-		DataDir:   filepath.Join(dir, "data"), // on disk, next to the keys
+		DataDir:   filepath.Join(dir, "data"),
 		Listeners: []config.Listener{{Name: "CLIENTS", Protocol: config.Kafka, SASL: true, Host: "127.0.0.1"}},
-		Logins: config.SASLOptions{
-			Mechanisms: "OAUTHBEARER", Delay: -1,
-			Tokens: config.TokenOptions{Keys: "file://" + keys, Audience: "kafka"},
+		Security: config.SecurityOptions{
+			Logins: config.SASLOptions{
+				Mechanisms: "OAUTHBEARER", Delay: -1,
+				Tokens: config.TokenOptions{Keys: "file://" + keys, Audience: "kafka"},
+			},
 		},
 	})
 	write := func(audience string) error {

@@ -25,7 +25,7 @@ func saramaConfig() *sarama.Config {
 }
 
 func TestSarama(t *testing.T) {
-	n := embedded.Open(t, config.Options{Partitions: 2})
+	n := embedded.Open(t, config.Options{Topics: config.TopicOptions{Partitions: 2}})
 	for name, set := range map[string]func(*sarama.Config){
 		"defaults":  func(*sarama.Config) {},
 		"gzip":      func(c *sarama.Config) { c.Producer.Compression = sarama.CompressionGZIP },
@@ -112,7 +112,7 @@ func readSarama(t *testing.T, client sarama.Client, topic string, n int) (got []
 }
 
 func TestSaramaAdmin(t *testing.T) {
-	n := embedded.Open(t, config.Options{NoTraceTopic: true})
+	n := embedded.Open(t, config.Options{RocketMQ: config.RocketMQOptions{NoTraceTopic: true}})
 	admin, err := sarama.NewClusterAdmin([]string{n.Kafka}, saramaConfig())
 	must.OK(t, err)
 	defer admin.Close()
@@ -140,7 +140,7 @@ func TestSaramaAdmin(t *testing.T) {
 func TestSaramaAdminAltersTopic(t *testing.T) {
 	for _, version := range []sarama.KafkaVersion{sarama.V1_1_0_0, sarama.V2_8_0_0, sarama.MaxVersion} {
 		t.Run(version.String(), func(t *testing.T) {
-			n := embedded.Open(t, config.Options{NoTraceTopic: true})
+			n := embedded.Open(t, config.Options{RocketMQ: config.RocketMQOptions{NoTraceTopic: true}})
 			cfg := saramaConfig()
 			cfg.Version = version
 			adm, err := sarama.NewClusterAdmin([]string{n.Kafka}, cfg)
@@ -202,7 +202,7 @@ func TestSaramaAdminAltersTopic(t *testing.T) {
 
 // TestSaramaAdminDescribesCluster: sarama's admin client queries leaders and replicas.
 func TestSaramaAdminDescribesCluster(t *testing.T) {
-	n := embedded.Open(t, config.Options{NoTraceTopic: true})
+	n := embedded.Open(t, config.Options{RocketMQ: config.RocketMQOptions{NoTraceTopic: true}})
 	cfg := saramaConfig()
 	cfg.Version = sarama.V2_8_0_0
 	adm, err := sarama.NewClusterAdmin([]string{n.Kafka}, cfg)

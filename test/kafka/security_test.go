@@ -49,8 +49,11 @@ func TestSaramaMutualTLS(t *testing.T) {
 	n := embedded.Open(t, config.Options{
 		DataDir:   filepath.Join(dir, "data"),
 		Listeners: []config.Listener{{Name: "SSL", Protocol: config.Kafka, TLS: true, Host: "127.0.0.1"}},
-		TLS: config.TLS{
-			Keystore: filepath.Join(dir, "node.pem"), Truststore: filepath.Join(dir, "ca.pem"), ClientAuth: "required",
+		Security: config.SecurityOptions{
+			TLS: config.TLS{
+				Keystore: filepath.Join(dir, "node.pem"), Truststore: filepath.Join(dir, "ca.pem"),
+				ClientAuth: "required",
+			},
 		},
 	})
 	connect := func(shown ...tls.Certificate) (sarama.Client, error) {
@@ -92,7 +95,7 @@ func TestSASLAuthentication(t *testing.T) {
 				OwnLogins: &config.SASLOptions{Mechanisms: mechanisms, Session: 4 * time.Second},
 			},
 		},
-		Logins: config.SASLOptions{Mechanisms: mechanisms},
+		Security: config.SecurityOptions{Logins: config.SASLOptions{Mechanisms: mechanisms}},
 	})
 	admin := kadm.NewClient(franz(t, n))
 	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {

@@ -14,7 +14,7 @@ import (
 // TestSaramaTransactions commits and aborts with sarama, whose producers keep their epoch (transaction version 1), and
 // commits group offsets with the records.
 func TestSaramaTransactions(t *testing.T) {
-	n := embedded.Open(t, config.Options{Partitions: 2})
+	n := embedded.Open(t, config.Options{Topics: config.TopicOptions{Partitions: 2}})
 	cfg := saramaConfig()
 	cfg.Version = sarama.V3_0_0_0
 	cfg.Producer.Idempotent, cfg.Net.MaxOpenRequests, cfg.Producer.RequiredAcks = true, 1, sarama.WaitForAll

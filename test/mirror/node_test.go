@@ -106,9 +106,9 @@ func (n *node) open(settings ...string) error {
 	if err != nil {
 		return err
 	}
-	o.InitialFeatureLevel = n.level
+	o.Cluster.InitialFeatureLevel = n.level
 	o.FS, o.Network, o.DataDir, o.DrainTimeout = n.disk, n.outgoing, "data", time.Second
-	o.SegmentBytes, o.MaxMessageBytes, o.MemoryBytes = 3<<20, 64<<10, 64<<20
+	o.Storage.SegmentBytes, o.Topics.MaxMessageBytes, o.MemoryBytes = 3<<20, 64<<10, 64<<20
 	o.Logger = slog.New(slog.NewTextHandler(&n.log, nil))
 	n.broker, err = broker.Open(n.t.Context(), o, httpapi.New)
 	return err

@@ -123,7 +123,7 @@ func (c *cluster) start(i int) error {
 	}
 	n.link = &link{Network: &c.Network}
 	o.FS, o.Network, o.DataDir, o.DrainTimeout = n.disk, n.link, "data", time.Second
-	o.SegmentBytes, o.MaxMessageBytes, o.MemoryBytes = 3<<20, 64<<10, 64<<20
+	o.Storage.SegmentBytes, o.Topics.MaxMessageBytes, o.MemoryBytes = 3<<20, 64<<10, 64<<20
 	o.Logger = slog.New(slog.NewTextHandler(&c.log, nil)).With("on", i+1)
 	n.broker, err = broker.Open(c.t.Context(), o, httpapi.New)
 	return err
@@ -200,7 +200,8 @@ func (c *cluster) up() (i int) {
 }
 
 func (c *cluster) kafka(options ...kgo.Opt) *kgo.Client {
-	k, err := kgo.NewClient(append(options, kgo.SeedBrokers(address("PLAINTEXT", c.up())), kgo.Dialer(c.DialContext))...)
+	k, err := kgo.NewClient(append(options, kgo.SeedBrokers(address("PLAINTEXT", c.up())),
+		kgo.Dialer(c.DialContext))...)
 	must.OK(c.t, err)
 	c.t.Cleanup(k.Close)
 	return k

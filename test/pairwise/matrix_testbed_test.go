@@ -146,7 +146,7 @@ func (n *testNode) start(network config.Network) error {
 		return err
 	}
 	o.FS, o.Network, o.DataDir, o.DrainTimeout = n.disk, network, "data", time.Second
-	o.SegmentBytes, o.MaxMessageBytes, o.MemoryBytes = 3<<20, 64<<10, 256<<20
+	o.Storage.SegmentBytes, o.Topics.MaxMessageBytes, o.MemoryBytes = 3<<20, 64<<10, 256<<20
 	if n.bucket != nil {
 		o.Remote.Enable, o.Remote.Store, o.Remote.Interval = true, n.bucket, 5*time.Second
 	}

@@ -142,19 +142,22 @@ func (s *scenario) startNodes() {
 	var starting errgroup.Group
 	for id := 1; id <= *nodes; id++ {
 		o := config.Options{
-			FS: vfs.NewMemory(), Network: s.network, NodeID: int32(id), Voters: voters, Logger: log,
-			SegmentBytes: 1 << 20, DelayLevels: "1s 2s 3s 4s 5s",
-			Cleaner:      rocketcore.CleanerOptions{Backoff: time.Second},
-			Transactions: config.Transactions{Timeout: time.Hour},
-			// The model allows no duplicates, but franz-go drops pending acknowledgements when the leader moves.
-			KeepLeaders: true, NoBalancer: true,
-			Remote: config.Remote{Enable: s.has(tiering), Store: &s.bucket, Interval: 500 * time.Millisecond},
+			FS: vfs.NewMemory(), Network: s.network, NodeID: int32(id), Logger: log,
+			Remote:  config.Remote{Enable: s.has(tiering), Store: &s.bucket, Interval: 500 * time.Millisecond},
+			Cluster: config.ClusterOptions{Voters: voters},
+			Storage: config.StorageOptions{
+				SegmentBytes: 1 << 20, Cleaner: rocketcore.CleanerOptions{Backoff: time.Second},
+			},
+			RocketMQ: config.RocketMQOptions{
+				DelayLevels: "1s 2s 3s 4s 5s", Transactions: config.Transactions{Timeout: time.Hour},
+			},
+			Placement: config.PlacementOptions{KeepLeaders: true, NoBalancer: true},
 		}
 		if s.has(moves) {
 			o.Remote.DeleteDelay = 2 * time.Second
 		}
 		if s.has(moves) && *nodes == 1 {
-			o.ShardsPerNode = 2
+			o.Placement.ShardsPerNode = 2
 		}
 		for _, p := range protocols {
 			if p != config.Controller || *nodes > 1 {

@@ -26,8 +26,12 @@ func TestPermissions(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	must.OK(t, os.WriteFile(key, []byte("a key of at least sixteen bytes\n"), 0o600))
 	b := embedded.Open(t, config.Options{
-		DataDir: t.TempDir(), SegmentBytes: 16 << 20, Signatures: config.Signatures{Required: true, KeyFile: key},
-		Permissions: config.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS;User:root"},
+		DataDir: t.TempDir(),
+		Storage: config.StorageOptions{SegmentBytes: 16 << 20},
+		Security: config.SecurityOptions{
+			Signatures:  config.Signatures{Required: true, KeyFile: key},
+			Permissions: config.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS;User:root"},
+		},
 	})
 	c, err := admin.Dial(t.Context(), b.Kafka, "test")
 	must.OK(t, err)
@@ -87,12 +91,16 @@ func TestClientCertificate(t *testing.T) {
 	must.OK(t, os.WriteFile(filepath.Join(dir, "node.pem"), []byte(key+certificate), 0o600))
 	must.OK(t, os.WriteFile(filepath.Join(dir, "ca.pem"), []byte(ca.PEM), 0o600))
 	b := embedded.Open(t, config.Options{
-		DataDir: filepath.Join(dir, "data"), SegmentBytes: 16 << 20,
+		DataDir:   filepath.Join(dir, "data"),
 		Listeners: []config.Listener{{Name: "REGISTRY_SSL", Protocol: config.Registry, TLS: true, Host: "127.0.0.1"}},
-		TLS: config.TLS{
-			Keystore: filepath.Join(dir, "node.pem"), Truststore: filepath.Join(dir, "ca.pem"), ClientAuth: "required",
+		Storage:   config.StorageOptions{SegmentBytes: 16 << 20},
+		Security: config.SecurityOptions{
+			TLS: config.TLS{
+				Keystore: filepath.Join(dir, "node.pem"), Truststore: filepath.Join(dir, "ca.pem"),
+				ClientAuth: "required",
+			},
+			Permissions: config.AuthorizerOptions{On: true, SuperUsers: "User:CN=alice"},
 		},
-		Permissions: config.AuthorizerOptions{On: true, SuperUsers: "User:CN=alice"},
 	})
 	for user, want := range map[string]int{"alice": http.StatusNotFound, "bob": http.StatusForbidden} {
 		certificate, key, err := ca.Issue(user, "127.0.0.1", time.Now().Add(time.Hour))

@@ -195,7 +195,7 @@ func TestDeletionsEndAddedPartitions(t *testing.T) {
 func TestIdleGroupExpires(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := openVirtual(t, 1, func(o *config.Options) {
-			o.Groups.OffsetRetention, o.Groups.RetentionInterval = time.Minute, 10*time.Second
+			o.Kafka.Groups.OffsetRetention, o.Kafka.Groups.RetentionInterval = time.Minute, 10*time.Second
 		})
 		c.createTopic("orders", 1)
 		idle := c.startConsumer(latestConsumers["classic"], "idle", "idle", "orders", 0)
@@ -213,7 +213,8 @@ func TestIdleGroupExpires(t *testing.T) {
 // whose order would be lost cannot grow. Afterwards, both work for groups and topics from before.
 func TestAddedPartitionsDuringUpgrade(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := openVirtual(t, 3, func(o *config.Options) { o.InitialFeatureLevel, o.FinalizeDelay = 13, time.Minute })
+		c := openVirtual(t, 3,
+			func(o *config.Options) { o.Cluster.InitialFeatureLevel, o.Cluster.FinalizeDelay = 13, time.Minute })
 		c.createFIFO(1)
 		c.commitFirst("stopped")
 		idle := c.startConsumer(latestConsumers["classic"], "idle", "idle", "orders", 0)

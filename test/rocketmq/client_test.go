@@ -250,7 +250,7 @@ func TestGoProducer(t *testing.T) {
 }
 
 func TestGoProducerWithoutAutoCreate(t *testing.T) {
-	n := embedded.Open(t, config.Options{NoRocketMQAutoCreate: true})
+	n := embedded.Open(t, config.Options{RocketMQ: config.RocketMQOptions{NoAutoCreate: true}})
 	p := startProducer(t, n)
 	if _, err := p.SendSync(context.Background(), primitive.NewMessage("nothing", []byte("x"))); err == nil {
 		t.Error("a message to a topic that does not exist was taken")

@@ -21,7 +21,7 @@ import (
 func TestGoClientDelays(t *testing.T) {
 	t.Parallel()
 	levels := []time.Duration{time.Second, 2 * time.Second, 3 * time.Second}
-	n := embedded.Open(t, config.Options{DelayLevels: "1s 2s 3s"})
+	n := embedded.Open(t, config.Options{RocketMQ: config.RocketMQOptions{DelayLevels: "1s 2s 3s"}})
 	create(t, n, "T", 2)
 	box := newInbox()
 	startConsumer(t, n, "cg", "a", "T", "*", box)

@@ -28,8 +28,11 @@ func TestGRPCRulesAndQuotas(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	must.OK(t, os.WriteFile(key, []byte("the key of this test"), 0o600))
 	n, to := grpcNode(t, config.Options{
-		DataDir: t.TempDir(), Signatures: config.Signatures{KeyFile: key},
-		Permissions: config.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS"},
+		DataDir: t.TempDir(),
+		Security: config.SecurityOptions{
+			Signatures:  config.Signatures{KeyFile: key},
+			Permissions: config.AuthorizerOptions{On: true, SuperUsers: "User:ANONYMOUS"},
+		},
 	})
 	create(t, n, "T", 1)
 	addSigner(t, n.Kafka, "shop", "pencil")

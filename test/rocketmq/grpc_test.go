@@ -260,7 +260,10 @@ func TestGRPCSignatures(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	must.OK(t, os.WriteFile(key, []byte("the key of this test"), 0o600))
 	n, to := grpcNode(t,
-		config.Options{DataDir: t.TempDir(), Signatures: config.Signatures{Required: true, KeyFile: key}})
+		config.Options{
+			DataDir:  t.TempDir(),
+			Security: config.SecurityOptions{Signatures: config.Signatures{Required: true, KeyFile: key}},
+		})
 	addSigner(t, n.Kafka, "shop", "pencil")
 	for secret, served := range map[string]bool{"pencil": true, "pen": false, "": false} {
 		signing := *to

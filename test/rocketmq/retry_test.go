@@ -24,7 +24,7 @@ import (
 func TestGoConsumerRetries(t *testing.T) {
 	const retries = 2
 	t.Parallel()
-	n := embedded.Open(t, config.Options{DelayLevels: "1s"})
+	n := embedded.Open(t, config.Options{RocketMQ: config.RocketMQOptions{DelayLevels: "1s"}})
 	create(t, n, "T", 4)
 	// Create the group first, because the client discovers a new retry topic only every twenty seconds.
 	startConsumer(t, n, "rg", "first", "T", "*", newInbox()).stop()

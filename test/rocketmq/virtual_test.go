@@ -42,9 +42,10 @@ func openVirtual(t *testing.T, nodes int, changes ...func(*config.Options)) *vir
 	var starting errgroup.Group
 	for node := range nodes {
 		o := config.Options{
-			FS: vfs.NewMemory(), Network: c.Network, DataDir: "data", NodeID: int32(node + 1), SegmentBytes: 3 << 20,
-			MaxMessageBytes: 64 << 10, MemoryBytes: 64 << 20,
-			Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", node+1),
+			FS: vfs.NewMemory(), Network: c.Network, DataDir: "data", NodeID: int32(node + 1),
+			MemoryBytes: 64 << 20, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", node+1),
+			Storage: config.StorageOptions{SegmentBytes: 3 << 20},
+			Topics:  config.TopicOptions{MaxMessageBytes: 64 << 10},
 		}
 		for _, p := range slices.Sorted(maps.Keys(virtualPorts)) {
 			if p != config.Controller || nodes > 1 {
@@ -53,7 +54,8 @@ func openVirtual(t *testing.T, nodes int, changes ...func(*config.Options)) *vir
 			}
 		}
 		for i := 0; i < nodes && nodes > 1; i++ {
-			o.Voters = append(o.Voters, config.Voter{NodeID: int32(i + 1), Address: c.address(config.Controller, i)})
+			o.Cluster.Voters = append(o.Cluster.Voters,
+				config.Voter{NodeID: int32(i + 1), Address: c.address(config.Controller, i)})
 		}
 		for _, change := range changes {
 			change(&o)

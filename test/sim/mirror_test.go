@@ -98,7 +98,7 @@ func migrate(t *testing.T, seed uint64, p *Profile, rounds int, startFaults func
 	m := &migration{World: w, net: w.net.attach(migratorHost), protocol: kind.protocol, action: kind.action}
 	n := newNode(w, sourceHost)
 	o := n.options(&process{disk: n.disk, net: w.net.attach(sourceHost)})
-	o.Voters, o.Listeners = nil, o.Listeners[:2]
+	o.Cluster.Voters, o.Listeners = nil, o.Listeners[:2]
 	source, err := broker.Open(t.Context(), o, nil)
 	if err != nil {
 		t.Fatal(err)

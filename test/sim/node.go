@@ -168,31 +168,40 @@ func (n *node) checkStopError(l *process, err error) {
 func (n *node) options(l *process) config.Options {
 	host := addressOf(n.host, 0).Addr().String()
 	o := config.Options{
-		FS: l.disk, Network: l.net, Now: func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
-		DataDir: "data", NodeID: int32(n.host), Logger: n.w.logger(n),
-		Rack: n.w.rackOf(n.host), BalancerInterval: time.Second,
+		FS: l.disk, Network: l.net,
+		Now: func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) }, DataDir: "data",
+		NodeID: int32(n.host), Logger: n.w.logger(n), Rack: n.w.rackOf(n.host),
 		Listeners: []config.Listener{
 			{Name: "PLAINTEXT", Protocol: config.Kafka, Host: host, Port: kafkaPort},
 			{Name: "ROCKETMQ", Protocol: config.RocketMQ, Host: host, Port: rocketPort},
 			{Name: "CONTROLLER", Protocol: config.Controller, Host: host, Port: controllerPort},
 		},
-		SegmentBytes: 3 << 20, HashInterval: 32, MaxMessageBytes: 64 << 10, MemoryBytes: 64 << 20,
-		DrainTimeout: time.Second, ShutdownForwarding: time.Second,
-		Groups: n.w.profile.groups(), KafkaTransactions: txn.Options{InjectedFaults: n.w.profile.txnFaults},
-		Share:          kafkacompat.ShareOptions{Lock: shareLock, MinLock: shareLock},
-		Cleaner:        rocketcore.CleanerOptions{Backoff: n.w.profile.cleaning},
-		InjectedFaults: n.w.profile.breaks, NoTraceTopic: true,
-		Transactions: config.Transactions{Timeout: 2 * time.Second, Interval: 2 * time.Second},
+		MemoryBytes: 64 << 20, DrainTimeout: time.Second,
+		Placement: config.PlacementOptions{BalancerInterval: time.Second},
+		Storage: config.StorageOptions{
+			SegmentBytes: 3 << 20, HashInterval: 32,
+			Cleaner: rocketcore.CleanerOptions{Backoff: n.w.profile.cleaning},
+		},
+		Topics: config.TopicOptions{MaxMessageBytes: 64 << 10},
+		RocketMQ: config.RocketMQOptions{
+			ShutdownForwarding: time.Second, NoTraceTopic: true,
+			Transactions: config.Transactions{Timeout: 2 * time.Second, Interval: 2 * time.Second},
+		},
+		Kafka: config.KafkaOptions{
+			Groups: n.w.profile.groups(), Transactions: txn.Options{InjectedFaults: n.w.profile.txnFaults},
+			Share: kafkacompat.ShareOptions{Lock: shareLock, MinLock: shareLock},
+		},
+		Faults: config.FaultOptions{Store: n.w.profile.breaks},
 	}
-	o.Scrub = config.ScrubOptions{Interval: scrubInterval, InjectedNoRepair: n.w.profile.noRepair}
-	o.FitnessFaults = n.w.profile.fitnessFaults
-	o.DiskReserve, o.Remote = diskReserve, n.w.remoteOptions(n)
+	o.Storage.Scrub = config.ScrubOptions{Interval: scrubInterval, InjectedNoRepair: n.w.profile.noRepair}
+	o.Faults.Fitness = n.w.profile.fitnessFaults
+	o.Storage.DiskReserve, o.Remote = diskReserve, n.w.remoteOptions(n)
 	if n.w.profile.tiered {
-		o.EraseDelay = eraseDelay
+		o.Storage.EraseDelay = eraseDelay
 	}
-	o.AfterMoveStep = func(step string) { n.afterMoveStep(l, step) }
+	o.Faults.AfterMoveStep = func(step string) { n.afterMoveStep(l, step) }
 	if n.w.profile.smallSegments {
-		o.SegmentBytes, o.RetentionInterval = 64<<10, time.Second
+		o.Storage.SegmentBytes, o.Storage.RetentionInterval = 64<<10, time.Second
 	}
 	if n.w.profile.mqtt {
 		o.Listeners = append(o.Listeners,
@@ -205,7 +214,7 @@ func (n *node) options(l *process) config.Options {
 		o.FS, o.ExtraDirs = twoDisks{o.FS, &l.extraFailed}, []string{extraDir}
 	}
 	for i := range n.w.profile.nodes { // the initial voters, regardless of the current nodes
-		o.Voters = append(o.Voters,
+		o.Cluster.Voters = append(o.Cluster.Voters,
 			config.Voter{NodeID: int32(i + 1), Address: addressOf(hostID(i+1), controllerPort).String()})
 	}
 	return o

@@ -28,7 +28,7 @@ var (
 // openForConsumers starts a broker with a long lock expiry. Members renew their locks every 300 ms, but may stall on a
 // busy machine and must not lose their queues.
 func openForConsumers(t *testing.T) *testBroker {
-	return openTestBroker(t, config.Options{LockExpiry: 12 * time.Second})
+	return openTestBroker(t, config.Options{RocketMQ: config.RocketMQOptions{LockExpiry: 12 * time.Second}})
 }
 
 // role returns the configuration of the i-th member.

@@ -93,8 +93,11 @@ func TestSoak(t *testing.T) {
 func openSoak(t *testing.T) *soak {
 	t.Helper()
 	at := embedded.Open(t, config.Options{
-		DataDir: t.TempDir(), SegmentBytes: 64 << 20,
-		Groups: coordinator.Options{InitialRebalanceDelay: 100 * time.Millisecond, MinSessionTimeout: time.Second},
+		DataDir: t.TempDir(),
+		Storage: config.StorageOptions{SegmentBytes: 64 << 20},
+		Kafka: config.KafkaOptions{
+			Groups: coordinator.Options{InitialRebalanceDelay: 100 * time.Millisecond, MinSessionTimeout: time.Second},
+		},
 	})
 	s := &soak{t: t, kafka: at.Kafka, rng: rand.New(rand.NewPCG(*seed, 6))}
 	for _, g := range soakGroups {

@@ -35,7 +35,10 @@ func TestOverloadSlowsProducers(t *testing.T) {
 			<-*gate
 		}
 	})
-	b := embedded.Open(t, config.Options{FS: disk, SegmentBytes: 16 << 20, MemoryBytes: 64 << 20})
+	b := embedded.Open(t, config.Options{
+		FS: disk, MemoryBytes: 64 << 20,
+		Storage: config.StorageOptions{SegmentBytes: 16 << 20},
+	})
 	kafka := connect(t, []string{b.Kafka}, kgo.AllowAutoTopicCreation(), kgo.RecordRetries(0),
 		kgo.ProduceRequestTimeout(time.Minute))
 	must.OK(t, kafka.ProduceSync(ctx, kgo.StringRecord("the first")).FirstErr())

@@ -36,7 +36,10 @@ func TestSlowWritesAreLogged(t *testing.T) {
 			log := &logtext.Text{}
 			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
-			b := embedded.Open(t, config.Options{SlowRequest: 1, Logger: slog.New(slog.NewTextHandler(log, nil))})
+			b := embedded.Open(t, config.Options{
+				Logger:     slog.New(slog.NewTextHandler(log, nil)),
+				Monitoring: config.MonitoringOptions{SlowRequest: 1},
+			})
 			// Logging is limited to one line per second, so write until a line matches.
 			want := regexp.MustCompile(c.want)
 			c.write(t, ctx, b, func() bool { return want.MatchString(log.String()) })

@@ -32,7 +32,7 @@ type testBroker struct {
 
 func openTestBroker(t *testing.T, o config.Options) *testBroker {
 	t.Helper()
-	o.DataDir, o.SegmentBytes = t.TempDir(), 64<<20
+	o.DataDir, o.Storage.SegmentBytes = t.TempDir(), 64<<20
 	at := embedded.Open(t, o)
 	w := &testBroker{t: t, kafka: at.Kafka, nameServer: at.NameServer, random: rand.New(rand.NewPCG(*seed, 5))}
 	w.client = connect(t, []string{w.kafka}, kgo.RecordPartitioner(kgo.ManualPartitioner()))

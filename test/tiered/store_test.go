@@ -65,10 +65,12 @@ func TestTopicTenTimesTheDisk(t *testing.T) {
 	w, disk := newWorld(t), vfs.NewFault(1)
 	disk.SetCapacity(diskBytes)
 	b := embedded.Open(t, config.Options{
-		FS: disk, DataDir: "data", SegmentBytes: 1 << 20, DiskReserve: 4 << 20, MaxMessageBytes: 512 << 10,
+		FS: disk, DataDir: "data",
 		Remote: config.Remote{
 			Enable: true, S3: w.minio.Config("node"), ObjectBytes: 4 << 20, Interval: 200 * time.Millisecond,
 		},
+		Storage: config.StorageOptions{SegmentBytes: 1 << 20, DiskReserve: 4 << 20},
+		Topics:  config.TopicOptions{MaxMessageBytes: 512 << 10},
 	})
 	w.createTopic(b.Kafka, "local.retention.bytes", "1000000")
 	w.write(w.kafka(b.Kafka), 10*diskBytes/partitions/valueBytes+1)

@@ -49,8 +49,8 @@ func Open(t testing.TB, o config.Options) *Broker {
 	t.Helper()
 	if o.FS == nil && o.DataDir == "" {
 		o.FS = vfs.NewMemory()
-		if o.SegmentBytes == 0 {
-			o.SegmentBytes = memorySegment
+		if o.Storage.SegmentBytes == 0 {
+			o.Storage.SegmentBytes = memorySegment
 		}
 	}
 	if o.Logger == nil {

@@ -140,14 +140,14 @@ func options(t *testing.T, environment map[string]string) config.Options {
 // checkVoter checks that a node advertises the address at which the other nodes expect it.
 func checkVoter(t *testing.T, o *config.Options, advertised func(host string) string) {
 	t.Helper()
-	own := slices.IndexFunc(o.Voters, func(v config.Voter) bool { return v.NodeID == o.NodeID })
+	own := slices.IndexFunc(o.Cluster.Voters, func(v config.Voter) bool { return v.NodeID == o.NodeID })
 	at := slices.IndexFunc(o.Listeners, func(l config.Listener) bool { return l.Protocol == config.Controller })
 	if own < 0 || at < 0 {
 		t.Fatalf("node %d is no voter, or has no listener %s", o.NodeID, config.Controller)
 	}
 	l := o.Listeners[at]
-	if at := fmt.Sprintf("%s:%d", advertised(l.AdvertisedHost), l.AdvertisedPort); at != o.Voters[own].Address {
-		t.Errorf("node %d is at %s, its voters look for it at %s", o.NodeID, at, o.Voters[own].Address)
+	if at := fmt.Sprintf("%s:%d", advertised(l.AdvertisedHost), l.AdvertisedPort); at != o.Cluster.Voters[own].Address {
+		t.Errorf("node %d is at %s, its voters look for it at %s", o.NodeID, at, o.Cluster.Voters[own].Address)
 	}
 }
 
@@ -180,8 +180,8 @@ func checkPods(t *testing.T, all []object) {
 			environment[at(variable, "name").(string)] = value
 		}
 		o := options(t, environment)
-		if len(o.Voters) != replicas {
-			t.Errorf("%d voters, %d replicas", len(o.Voters), replicas)
+		if len(o.Cluster.Voters) != replicas {
+			t.Errorf("%d voters, %d replicas", len(o.Cluster.Voters), replicas)
 		}
 		checkVoter(t, &o, func(host string) string { return strings.TrimSuffix(host, ".shop.svc") })
 		for _, l := range o.Listeners {
@@ -211,8 +211,8 @@ func TestComposeCluster(t *testing.T) {
 			environment[variable] = value.(string)
 		}
 		o := options(t, environment)
-		if len(o.Voters) != len(services) || name != fmt.Sprintf("duolog-%d", o.NodeID) {
-			t.Errorf("%s is node %d of %d", name, o.NodeID, len(o.Voters))
+		if len(o.Cluster.Voters) != len(services) || name != fmt.Sprintf("duolog-%d", o.NodeID) {
+			t.Errorf("%s is node %d of %d", name, o.NodeID, len(o.Cluster.Voters))
 		}
 		checkVoter(t, &o, func(host string) string { return host })
 		published := map[int]int{} // by host port
@@ -261,8 +261,8 @@ func TestSecuredManifests(t *testing.T) {
 	}
 	for name, environment := range map[string]map[string]string{"compose": inCompose, "Kubernetes": inPod} {
 		o, doors := options(t, environment), 0
-		if !o.Permissions.On || o.Permissions.AllowWithoutRules {
-			t.Errorf("%s: permissions are %+v", name, o.Permissions)
+		if !o.Security.Permissions.On || o.Security.Permissions.AllowWithoutRules {
+			t.Errorf("%s: permissions are %+v", name, o.Security.Permissions)
 		}
 		for _, l := range o.Listeners {
 			switch {
@@ -272,7 +272,7 @@ func TestSecuredManifests(t *testing.T) {
 					t.Errorf("%s: listener %s does not authenticate nodes", name, l.Name)
 				}
 				checkNodeCertificate(t, l.AdvertisedHost, "duolog-0.duolog")
-			case o.Signatures.Required && (l.Protocol == config.RocketMQ || l.Protocol == config.NameServer):
+			case o.Security.Signatures.Required && (l.Protocol == config.RocketMQ || l.Protocol == config.NameServer):
 			case !l.SASL:
 				t.Errorf("%s: listener %s accepts unauthenticated clients", name, l.Name)
 			default:
@@ -288,7 +288,8 @@ func TestSecuredManifests(t *testing.T) {
 	}
 }
 
-// checkNodeCertificate checks that the secured manifest's command creates a certificate for the hosts in namespace shop.
+// checkNodeCertificate checks that the secured manifest's command creates a certificate for the hosts in namespace
+// shop.
 func checkNodeCertificate(t *testing.T, hosts ...string) {
 	_, command, _ := strings.Cut(string(manifest(t, "duolog.secured.yaml")), "duolog tls generate '")
 	names, _, _ := strings.Cut(command, "'")
