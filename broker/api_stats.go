@@ -144,7 +144,7 @@ func (a *API) Due(
 	sum.Counts = make([]int64, q.Buckets)
 	switch {
 	case q.Topic != "":
-		if err := guard.Authorize(&c, access.OnTopic(operation, a.Service().Resolve(img, q.Topic))); err != nil {
+		if err := guard.Authorize(&c, access.OnTopic(operation, a.Service().Router.Resolve(img, q.Topic))); err != nil {
 			return sum, nil, err
 		}
 		if _, ok := img.Resolve(q.Topic); !ok {

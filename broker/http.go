@@ -190,7 +190,7 @@ func (b *Broker) serveNameServers(w http.ResponseWriter, r *http.Request) {
 			local = at.Addr()
 		}
 	}
-	list := b.fronts.service.NameServers(local)
+	list := b.fronts.service.Router.NameServers(local)
 	if len(list) == 0 {
 		writeText(w, http.StatusNotFound, "no node has a NAMESRV or ROCKETMQ listener")
 		return

@@ -35,7 +35,7 @@ func (f *Front) consumerGroupHeartbeat(r *kafka.Request) kafka.Reply {
 	}
 	beat := consumerHeartbeatOf(req)
 	if a := f.accessCheckerFor(r); a != nil {
-		beat.Viewer = viewer{f.svc.Guard, a.caller.AuthClient()}
+		beat.Viewer = viewer{f.svc, a.caller.AuthClient()}
 	}
 	return awaitHeartbeat(r, host, beat, consumerHeartbeatResponse)
 }

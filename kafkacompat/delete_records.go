@@ -105,7 +105,7 @@ func (f *Front) checkRecordsDeletable(topic *image.Topic) error {
 	if f.svc.Image().IsReadOnlyMirror(topic) {
 		return rocketcore.ErrReadOnly
 	}
-	if s := f.svc.SettingsOf(topic); s.Compact && s.KeepAll {
+	if s := f.svc.Router.SettingsOf(topic); s.Compact && s.KeepAll {
 		return faultf(policyViolation, "cannot delete records of compacted topic %q (%s=%s); write a newer record or "+
 			"a tombstone for the key instead",
 			topic.Name, image.CleanupPolicy, image.CompactPolicy)

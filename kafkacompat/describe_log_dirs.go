@@ -80,7 +80,7 @@ func (f *Front) addSizes(
 	if !ok {
 		return
 	}
-	out, compacted := kmsg.DescribeLogDirsResponseDirTopic{Topic: name}, f.svc.SettingsOf(topic).Compact
+	out, compacted := kmsg.DescribeLogDirsResponseDirTopic{Topic: name}, f.svc.Router.SettingsOf(topic).Compact
 	for number := range int32(len(topic.Queues)) {
 		at, ok := route.PartitionOf(img, topic, number)
 		if !ok || wanted != nil && !wanted[number] || !slices.Contains(shards, at.Shard.ID) {

@@ -305,7 +305,7 @@ func (x *fetch) readPartition(
 	if p.partition.groups != nil {
 		return x.readGroups(ctx, p)
 	}
-	if x.version < zstdSince && x.front.svc.SettingsOf(topic).Compression == message.CodecZstd.String() {
+	if x.version < zstdSince && x.front.svc.Router.SettingsOf(topic).Compression == message.CodecZstd.String() {
 		return faultf(unsupportedCompression,
 			"topic %q is stored with zstd compression, which Fetch version %d does not support", p.partition.name,
 			x.version)

@@ -89,7 +89,7 @@ func New(svc *service.Service, node Node, o Options) (*Front, error) {
 		return nil, fmt.Errorf("kafka front: %w", err)
 	}
 	f.table, f.server = table, server
-	f.groupLogs = newGroupLogs(svc.Coordinators)
+	f.groupLogs = newGroupLogs(svc)
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	return f, nil
 }

@@ -29,7 +29,7 @@ func (f *Front) authorizeCopies(r *kafka.Request, t *image.Topic, records []byte
 	if !f.svc.Guard.Enabled() || !delivery.HoldsCopies(t) {
 		return nil
 	}
-	limits := message.Limits{MaxBatchBytes: max(int(f.svc.SettingsOf(t).MaxMessageBytes), 1)}
+	limits := message.Limits{MaxBatchBytes: max(int(f.svc.Router.SettingsOf(t).MaxMessageBytes), 1)}
 	parse := message.CheckBatch
 	if r.Version < 3 && message.IsOldFormat(records) {
 		parse = message.ConvertMessageSet

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/kafka"
 	"github.com/duolog/duolog/rocketcore/group"
-	"github.com/duolog/duolog/service/access"
+	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/route"
 )
 
@@ -124,13 +124,13 @@ func guardConsumerHeartbeat(a *accessChecker, r *kafka.Request) ruling {
 // viewer represents a client in a group: its regular expression matches only topics that it may describe. The group
 // compares viewers, so a viewer holds only the part of the caller that affects authorization.
 type viewer struct {
-	guard  *access.Guard
+	svc    *service.Service
 	client authorizer.Client
 }
 
 func (v viewer) Sees(topic string) bool {
-	img := v.guard.Image()
-	return v.guard.Authorizer.AuthorizeSilently(img, v.client, image.DescribeOp, image.TopicResource,
+	img := v.svc.Image()
+	return v.svc.Guard.Authorizer.AuthorizeSilently(img, v.client, image.DescribeOp, image.TopicResource,
 		route.ResolveKafka(img, topic).Canonical())
 }
 

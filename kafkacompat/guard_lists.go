@@ -189,7 +189,7 @@ func guardConfigValues(a *accessChecker, r *kafka.Request) ruling {
 			}
 			for item := range strings.SplitSeq(deref(c.FieldByName("Value").Interface().(*string)), ",") {
 				if name := topicOfItem(item); name != "" && a.front.svc.Guard.Authorize(&a.caller,
-					access.OnTopic(o, a.front.svc.Resolve(a.img, name))) != nil {
+					access.OnTopic(o, a.front.svc.Router.Resolve(a.img, name))) != nil {
 					return false
 				}
 			}

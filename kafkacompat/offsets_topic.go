@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
-	"github.com/duolog/duolog/service/coordinator"
+	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/route"
 )
 
@@ -104,12 +104,12 @@ type groupLogs struct {
 }
 
 // newGroupLogs returns an empty set, which periodically drops the logs of closed replicas.
-func newGroupLogs(c *coordinator.Service) *groupLogs {
-	g := &groupLogs{topicName: c.TopicName}
-	c.Every(time.Minute, func(context.Context) {
+func newGroupLogs(svc *service.Service) *groupLogs {
+	g := &groupLogs{topicName: svc.Coordinators.TopicName}
+	svc.Every(time.Minute, func(context.Context) {
 		open := map[any]bool{}
-		for s := range c.Image().Shards() {
-			store, _ := c.Store(s.ID)
+		for s := range svc.Image().Shards() {
+			store, _ := svc.Store(s.ID)
 			open[store] = true
 		}
 		for store := range g.logs.Range {

@@ -59,7 +59,7 @@ func (f *Front) topicFor(c *route.Caller, img *image.Image, name string) (*image
 	if t := route.ResolveKafka(img, name).Topic; t != nil {
 		return t, nil
 	}
-	err := f.svc.UnknownTopic(c, img, name)
+	err := f.svc.Router.UnknownTopic(c, img, name)
 	if f.options().NoAutoCreate {
 		return nil, autoCreateDisabledError{err}
 	}

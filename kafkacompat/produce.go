@@ -97,7 +97,7 @@ func (f *Front) awaitArrivals(ctx context.Context, img *image.Image, req *kmsg.P
 	for i := range req.Topics {
 		topic, err := f.topicOf(img, req.Topics[i].Topic, req.Topics[i].TopicID, req.Version >= 13)
 		for j := 0; err == nil && topic.HasMoves() && j < len(req.Topics[i].Partitions); j++ {
-			f.svc.AwaitArrival(ctx, img, topic, req.Topics[i].Partitions[j].Partition)
+			f.svc.Router.AwaitArrival(ctx, img, topic, req.Topics[i].Partitions[j].Partition)
 		}
 	}
 	return f.svc.Image()

@@ -49,7 +49,7 @@ func (x *shareFetch) Sources(ctx context.Context) (sources []*lease.Source, _ er
 		case p.err != nil:
 		case p.partition.groups != nil:
 			p.err = faultf(unknownTopicOrPartition, "share groups cannot consume internal topic %q", p.partition.name)
-		case !svc.Leads(p.partition.Shard): // the shard has no leader
+		case !svc.Router.Leads(p.partition.Shard): // the shard has no leader
 			p.err = rocketcore.ErrNotLeader
 		default:
 			p.source.Source, partitions[&p.source] = x.source(&p.partition), &p.partition

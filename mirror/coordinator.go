@@ -106,7 +106,7 @@ func (s *Service) serveOffsets(ctx context.Context, from rpc.Origin, r *offsetsR
 	if err != nil {
 		return out, err
 	}
-	store, err := s.CoordinatorStore(r.Group)
+	store, err := s.Router.CoordinatorStore(r.Group)
 	if err != nil {
 		return out, err
 	}

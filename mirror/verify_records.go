@@ -168,7 +168,7 @@ func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, at *records
 		return out, errors.Join(err, cursor.Err)
 	}
 	topic, exists := img.TopicByID(t.TopicID)
-	sparse := exists && s.SettingsOf(topic).Compact
+	sparse := exists && s.Router.SettingsOf(topic).Compact
 	for began := time.Now(); !out.Done && time.Since(began) < recordsStep; {
 		cursor.Offset = out.Next.Offset
 		chunks, err := lanes[0].Read(ctx, lanes[0].Cursors, min(lanes[0].Bytes, recordsBytes))

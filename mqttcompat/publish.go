@@ -153,7 +153,7 @@ func (f *Front) route(
 		return image.NoShard, err
 	}
 	op.Kind, op.Record.Key = cluster.Publish, []byte(key)
-	limit := int(f.svc.SettingsOf(t).MaxMessageBytes)
+	limit := int(f.svc.Router.SettingsOf(t).MaxMessageBytes)
 	if size := message.BatchHeaderBytes + cluster.RecordBytes(&op.Record); size > limit {
 		return image.NoShard, fault.New(fault.InvalidMessage,
 			"the message needs %d bytes, the limit of its topic is %d (max.message.bytes)", size, limit)

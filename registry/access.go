@@ -65,7 +65,8 @@ func (c *call) require(n access.Requirement) error {
 // audit logs a change.
 func (c *call) audit() {
 	if g, n := c.service.Guard, c.granted; g.Enabled() && !c.internal {
-		decision := g.Authorizer.Settings().Decide(g.Image(), c.caller.AuthClient(), n.Operation, n.Resource, n.Name)
+		img := c.service.Image()
+		decision := g.Authorizer.Settings().Decide(img, c.caller.AuthClient(), n.Operation, n.Resource, n.Name)
 		g.Authorizer.AuditChange(c.caller.AuthClient(), c.route.pattern, c.subject, decision)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // onBroker passes a request to its handler, or forwards it to the leader of its target broker.
 func onBroker(r *handler.Request, e entry) remoting.Result {
 	if e.broker != nil && r.Node.Calls.Clustered() {
-		if leader, ok := r.Node.RemoteLeader(e.broker(r)); ok {
+		if leader, ok := r.Node.Router.RemoteLeader(e.broker(r)); ok {
 			return forward(r, leader)
 		}
 	}

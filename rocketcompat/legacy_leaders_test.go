@@ -68,7 +68,7 @@ func TestOperationsReachTheLeader(t *testing.T) {
 			leader, s := openFollower(t, legacy)
 			leader.topic("T", 1)
 			ctx := t.Context()
-			ref := route.QueueRef{Topic: s.Resolve(s.Image(), "T"), Target: route.Target{
+			ref := route.QueueRef{Topic: s.Router.Resolve(s.Image(), "T"), Target: route.Target{
 				Broker: "broker-a", Caller: route.Caller{Principal: "User:alice", Endpoint: testEndpoint("ROCKETMQ")},
 			}}
 			send := func(batch bool, items ...produce.Item) produce.Sent {

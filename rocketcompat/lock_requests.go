@@ -104,11 +104,11 @@ func eachLocked(ctx context.Context, r *handler.Request, do func(context.Context
 // lockedQueue returns a queue with the shard that grants its locks, or false if this node cannot lock it. That shard is
 // the queue's home, so a move does not interrupt a lock.
 func lockedQueue(r *handler.Request, img *image.Image, q remoting.MessageQueue) (route.Queue, bool) {
-	at, err := r.Node.Lookup(img, new(r.Ref(q.Topic, q.Broker, q.QueueID)))
+	at, err := r.Node.Router.Lookup(img, new(r.Ref(q.Topic, q.Broker, q.QueueID)))
 	if err != nil {
 		return at, false
 	}
-	store, err := r.Node.StoreOf(img, at.Home())
+	store, err := r.Node.Router.StoreOf(img, at.Home())
 	if err != nil || at.ReaddressedSince(img, store.Now()-clientLockLifetime.Milliseconds()) {
 		return at, false
 	}

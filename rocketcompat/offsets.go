@@ -59,7 +59,7 @@ func seek(boundary consume.Boundary) handleFunc {
 			return r.Fail(err)
 		}
 		response := r.WithOffset(r.Node.Consume.Seek(ctx, q))
-		if at, err := r.Node.Find(r.Node.Image(), &q.QueueRef); err == nil && boundary == consume.AtOrAfter {
+		if at, err := r.Node.Router.Find(r.Node.Image(), &q.QueueRef); err == nil && boundary == consume.AtOrAfter {
 			response.IntField(remoting.PartitionField, int64(at.Queue.Number))
 		}
 		return response

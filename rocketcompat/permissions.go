@@ -186,7 +186,7 @@ var pendingPermission = permission{
 			return []requirement{access.OnTopic(image.Read, r.Resolve(topic))}
 		}
 		acls := g.Authorizer.Settings()
-		if acls.DecideAny(g.Image(), r.Caller.AuthClient(), image.Read, image.TopicResource).Allowed {
+		if acls.DecideAny(r.Node.Image(), r.Caller.AuthClient(), image.Read, image.TopicResource).Allowed {
 			return nil
 		}
 		return []requirement{cluster}

@@ -149,7 +149,7 @@ func pollingInfo(r *handler.Request) *remoting.Command {
 	group := fields.String("consumerGroup")
 	topic := fields.String("topic")
 	queueID := fields.Int32("queueId")
-	_, err := r.Node.Require(&r.Caller, r.Resolve(topic))
+	_, err := r.Node.Router.Require(&r.Caller, r.Resolve(topic))
 	if err := cmp.Or(fields.Err(), err); err != nil {
 		return r.Fail(err)
 	}

@@ -55,7 +55,7 @@ func movedQueue(r *handler.Request) (ref route.QueueRef, ok bool) {
 
 func relayOfQueue(r *handler.Request) (relay *route.Relay, ref route.QueueRef) {
 	if queue, ok := movedQueue(r); ok && queue.QueueID >= 0 {
-		relay = r.Node.RelayOf(&queue)
+		relay = r.Node.Router.RelayOf(&queue)
 		ref = queue
 	}
 	return relay, ref

@@ -119,7 +119,7 @@ func replyRequest(f *handler.Node, s *produce.Send, h *remoting.SendHeader) *rem
 		Field("properties", string(properties)).IntField("reconsumeTimes", int64(h.ReconsumeTimes)).
 		BoolField("unitMode", h.UnitMode).
 		Field("bornHost", s.Caller.Remote.String()).
-		Field("storeHost", f.StoreHost(f.Image(), s.Caller.Endpoint).String()).
+		Field("storeHost", f.Router.StoreHost(f.Image(), s.Caller.Endpoint).String()).
 		IntField("storeTimestamp", now)
 	r.Body = s.Items[0].Body
 	return r

@@ -31,7 +31,7 @@ func topicRoute(r *handler.Request) remoting.Result {
 			if err := n.EnsureTopic(ctx, &r.Caller, topic); err != nil {
 				return r.Fail(err)
 			}
-			topic = n.Resolve(n.Image(), topic.Name)
+			topic = n.Router.Resolve(n.Image(), topic.Name)
 		}
 		before := n.Image()
 		found, err := n.RouteOf(ctx, &r.Caller, topic)
@@ -42,7 +42,7 @@ func topicRoute(r *handler.Request) remoting.Result {
 			return r.Fail(err)
 		}
 		// duolog's tools, which request partition numbers, do not cache routes.
-		if !numbered && n.ClientProtocol(before, r.Caller.Endpoint) == route.ProtocolRemoting {
+		if !numbered && n.Router.ClientProtocol(before, r.Caller.Endpoint) == route.ProtocolRemoting {
 			n.Clients.RecordRoute(before, found)
 		}
 		out := remoting.TopicRoute{OrderConf: found.OrderConf}
@@ -80,7 +80,8 @@ func nodeAddresses(r *handler.Request, img *image.Image) string {
 	const anyShard = -1 // selects the listener's own port
 	var addresses []string
 	for node := range img.Nodes() {
-		if address, ok := r.Node.Address(img, endpoint, node.ID, anyShard); ok && len(addresses) < maxListedNodes {
+		address, ok := r.Node.Router.Address(img, endpoint, node.ID, anyShard)
+		if ok && len(addresses) < maxListedNodes {
 			addresses = append(addresses, address)
 		}
 	}
@@ -91,7 +92,7 @@ func nodeAddresses(r *handler.Request, img *image.Image) string {
 // for an unknown topic.
 func partitions(n *handler.Node, name string) map[string][]int32 {
 	img, all := n.Image(), map[string][]int32{}
-	if t := n.Resolve(img, name).Topic; t != nil {
+	if t := n.Router.Resolve(img, name).Topic; t != nil {
 		for s := range img.Shards() {
 			if on := t.OnBroker(s.ID); len(on) > 0 {
 				all[s.Name] = on

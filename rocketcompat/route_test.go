@@ -200,7 +200,7 @@ func TestUnspecifiedHostResolvesToLocalAddress(t *testing.T) {
 	if err != nil || found.Brokers[0].Addresses[0] != "192.0.2.1:10911" {
 		t.Errorf("route is %+v, %v; want the local address", found, err)
 	}
-	if got := f.StoreHost(f.Image(), testEndpoint("ROCKETMQ")).String(); got != "192.0.2.1:10911" {
+	if got := f.Router.StoreHost(f.Image(), testEndpoint("ROCKETMQ")).String(); got != "192.0.2.1:10911" {
 		t.Errorf("store host is %s", got)
 	}
 }
@@ -209,7 +209,7 @@ func TestUnspecifiedHostResolvesToLocalAddress(t *testing.T) {
 func TestStoreHostOfANamedListener(t *testing.T) {
 	f := testFront(t, twoNodes(t), nil)
 	for listener, want := range map[string]string{"ROCKETMQ": "10.0.0.1:10911", "OUT_NAMESRV": "192.0.2.1:20911"} {
-		if got := f.StoreHost(f.Image(), testEndpoint(listener)).String(); got != want {
+		if got := f.Router.StoreHost(f.Image(), testEndpoint(listener)).String(); got != want {
 			t.Errorf("%s: %s, want %s", listener, got, want)
 		}
 	}
@@ -221,7 +221,7 @@ func TestWrongNodeReportsLeader(t *testing.T) {
 	img := twoNodes(t)
 	f := testFront(t, img, nil)
 	shard, _ := img.Shard(1)
-	_, err := f.StoreOf(img, shard)
+	_, err := f.Router.StoreOf(img, shard)
 	code, remark := translate.Explain(err)
 	if want := `broker "b-1" is led by node 2; refresh routes (epoch `; code != remoting.ServiceNotAvailable ||
 		!strings.HasPrefix(remark, want) {

@@ -28,7 +28,7 @@ func TestStoreHostIdentifiesShard(t *testing.T) {
 			},
 		})
 		must.OK(t, err)
-		host := testFront(t, img, nil).BrokerHost(img, testEndpoint("PLAINTEXT"), "b-1")
+		host := testFront(t, img, nil).Router.BrokerHost(img, testEndpoint("PLAINTEXT"), "b-1")
 		shard, _, err := route.ShardOfID(img, rocketfmt.OffsetMessageID(host, 1<<20))
 		if host.String() != test.want || err != nil || shard.ID != 1 {
 			t.Errorf("%s: store host %s identifies shard %+v, %v; want %s", name, host, shard, err, test.want)

@@ -111,7 +111,7 @@ func (o *Operation[T, P, Result]) Dispatch(r P) Wait[Result] {
 // onBroker begins the operation on the leader of its broker.
 func (o *Operation[T, P, Result]) onBroker(r P) Wait[Result] {
 	s, ref := o.service, r.Ref()
-	if leader, remote := s.RemoteLeader(ref.Caller.Endpoint, ref.Broker); remote && s.Calls.Clustered() {
+	if leader, remote := s.Router.RemoteLeader(ref.Caller.Endpoint, ref.Broker); remote && s.Calls.Clustered() {
 		return func(ctx context.Context) (Result, error) { return o.forward(ctx, leader, r) }
 	}
 	return o.start(r)
@@ -127,7 +127,7 @@ func (o *Operation[T, P, Result]) follow(
 		if o.detach != nil {
 			o.detach(attempt)
 		}
-		attempt.Ref().Topic = s.Resolve(s.Image(), r.Ref().Topic.Name)
+		attempt.Ref().Topic = s.Router.Resolve(s.Image(), r.Ref().Topic.Name)
 		pollOf(attempt).Suspend = suspend
 		if node == s.ID() {
 			result, err = o.start(attempt)(ctx)
@@ -182,7 +182,7 @@ func ForwardError(leader image.NodeID, err error) error {
 func (o *Operation[T, P, Result]) serve(ctx context.Context, _ rpc.Origin, r *T) (none Result, err error) {
 	ref := P(r).Ref()
 	poll := pollOf(r)
-	ref.Topic = o.service.Resolve(o.service.Image(), ref.Topic.Name)
+	ref.Topic = o.service.Router.Resolve(o.service.Image(), ref.Topic.Name)
 	poll.Suspend = min(poll.Suspend, route.ForwardedPoll)
 	if err := o.authorize(r); err != nil {
 		return none, err

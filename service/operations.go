@@ -90,14 +90,14 @@ func (s *Service) defineOperations() {
 func (s *Service) defineRelays() {
 	s.Send.relay = s.Produce.RelayOfSend
 	s.Send.detach = func(r *produce.Send) { r.Items = slices.Clone(r.Items) }
-	s.Pull.relay = func(r *consume.Pull) *route.Relay { return s.RelayOf(&r.QueueRef) }
+	s.Pull.relay = func(r *consume.Pull) *route.Relay { return s.Router.RelayOf(&r.QueueRef) }
 	s.Pull.empty = func(p *consume.Pulled) bool { return p.Outcome == consume.Empty }
 	s.Pop.relay = func(r *consume.Pop) *route.Relay { return s.Consume.RelayOfPop(&r.QueueRef, r.Group) }
 	s.Pop.empty = func(p *consume.Popped) bool { return p.Found == 0 && !p.Full }
 	s.Acknowledge.relay = s.Consume.RelayOfAck
-	s.Commit.relay = func(r *consume.GroupOffset) *route.Relay { return s.RelayOf(&r.QueueRef) }
+	s.Commit.relay = func(r *consume.GroupOffset) *route.Relay { return s.Router.RelayOf(&r.QueueRef) }
 	s.Committed.relay = s.Commit.relay
-	s.Seek.relay = func(r *consume.Seek) *route.Relay { return s.RelayOf(&r.QueueRef) }
+	s.Seek.relay = func(r *consume.Seek) *route.Relay { return s.Router.RelayOf(&r.QueueRef) }
 }
 
 // ViewAuthorized returns the message at a position on this node, if the caller may read the topic in which it is found.
@@ -116,7 +116,7 @@ func (s *Service) ViewAuthorized(ctx context.Context, v *consume.View) (delivery
 // which the offset message id names.
 func (s *Service) HomeOf(m *delivery.Message, holder string) string {
 	img := s.Image()
-	t := s.Resolve(img, m.Topic).Topic
+	t := s.Router.Resolve(img, m.Topic).Topic
 	if t == nil {
 		return holder
 	}
@@ -136,9 +136,9 @@ func (s *Service) RouteOf(ctx context.Context, c *route.Caller, res route.Resour
 	if err != nil {
 		return route.Route{}, err
 	}
-	found, err := s.Route(s.Image(), c, res)
+	found, err := s.Router.Route(s.Image(), c, res)
 	if group, ok := route.RetryGroup(res.Name); ok && err != nil && res.Topic == nil && s.Lag.Knows(ctx, group) {
-		return s.GroupRoute(s.Image(), c.Endpoint) // only the group's coordinator knew it
+		return s.Router.GroupRoute(s.Image(), c.Endpoint) // only the group's coordinator knew it
 	}
 	return found, err
 }

@@ -2,7 +2,7 @@
 // in common, as typed operations without wire types; its subpackages have one subject each.
 //
 //	pull := &consume.Pull{Offset: 17}
-//	pull.Caller, pull.Topic, pull.Group = caller, s.Resolve(s.Image(), "orders"), "billing"
+//	pull.Caller, pull.Topic, pull.Group = caller, s.Router.Resolve(s.Image(), "orders"), "billing"
 //	pulled, err := s.Pull.Do(ctx, pull)
 //
 // An [Operation] is complete: it authorizes the caller, applies quotas, and runs on the node that leads the queue. A
@@ -36,7 +36,8 @@ type Config struct {
 
 // Service holds the services of a node. It is safe for concurrent use.
 type Service struct {
-	*route.Router
+	*env.Env
+	Router      *route.Router
 	Guard       *access.Guard
 	Traffic     *traffic.Meter
 	Offsets     *offsets.Service
@@ -66,19 +67,19 @@ func New(c Config) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{Router: route.New(e), Traffic: traffic.New(e)}
+	s := &Service{Env: e, Router: route.New(e), Traffic: traffic.New(e)}
 	s.Guard = access.New(s.Router, c.Access)
 	s.Offsets = offsets.New(s.Router)
-	s.DeadLetters = deadletter.New(s.Guard, s.Offsets, s.Traffic)
-	s.Leases = lease.New(s.Offsets, s.DeadLetters)
-	s.Consume = consume.New(s.Guard, s.Offsets, s.Leases, s.Traffic)
-	s.Produce = produce.New(s.DeadLetters, s.Traffic)
-	s.Coordinators = coordinator.New(s.Router)
-	s.Lag = lag.New(s.Offsets, s.Coordinators)
+	s.DeadLetters = deadletter.New(s.Router, s.Guard, s.Offsets, s.Traffic)
+	s.Leases = lease.New(s.Router, s.Offsets, s.DeadLetters)
+	s.Consume = consume.New(s.Router, s.Guard, s.Offsets, s.Leases, s.Traffic)
+	s.Produce = produce.New(s.Router, s.Guard, s.DeadLetters, s.Traffic)
+	s.Coordinators = coordinator.New(e)
+	s.Lag = lag.New(e, s.Offsets, s.Coordinators)
 	s.Produce.Verifier, s.Consume.Claimer = s.Coordinators, s.Coordinators
 	s.Forwarded = e.Metrics.Counter("duolog_rocketmq_relayed_requests_total",
 		"Requests forwarded to the node that leads their broker.")
-	s.Ordering = &topics.Ordering{Offsets: s.Offsets}
+	s.Ordering = &topics.Ordering{Node: e.Node, Offsets: s.Offsets}
 	s.Moves = move.New(s.Router)
 	s.defineOperations()
 	s.Produce.RecallOn = s.Recall.Do

@@ -34,7 +34,7 @@ type batch struct {
 // add appends a message to the last batch of its queue, or begins a new one.
 func (b *batcher) add(q client.Queue, m *client.Outgoing) error {
 	send := b.newSend(q, m, b.now)
-	t, err := b.service.Require(&b.caller, send.Topic)
+	t, err := b.service.Router.Require(&b.caller, send.Topic)
 	if err == nil {
 		// A caller without permission must not learn the topic's limit.
 		if err = b.service.Produce.CheckSize(send, t); err != nil {
@@ -52,7 +52,7 @@ func (b *batcher) add(q client.Queue, m *client.Outgoing) error {
 	if all := b.batches[q]; len(all) > 0 {
 		last := all[len(all)-1]
 		if last.open && next.open && last.FromKafka == next.FromKafka && last.BornTime == next.BornTime &&
-			last.bytes+next.bytes <= int(b.service.SettingsOf(t).MaxMessageBytes) {
+			last.bytes+next.bytes <= int(b.service.Router.SettingsOf(t).MaxMessageBytes) {
 			last.Batch, last.Items = true, append(last.Items, next.Items...)
 			last.indexes, last.bytes = append(last.indexes, next.indexes...), last.bytes+next.bytes
 			return nil

@@ -30,7 +30,7 @@ type store struct {
 func (c *call) store() *store { return &store{c.node.Service(), c.caller, c.release} }
 
 func (s *store) resolve(topic string) route.Resource {
-	return s.service.Resolve(s.service.Image(), topic)
+	return s.service.Router.Resolve(s.service.Image(), topic)
 }
 
 func (s *store) ref(q client.Queue) route.QueueRef {
@@ -42,7 +42,7 @@ func (s *store) ref(q client.Queue) route.QueueRef {
 func (s *store) Queues(ctx context.Context, topic string) (queues []client.Queue, err error) {
 	found, err := s.service.RouteOf(ctx, &s.caller, s.resolve(topic))
 	img, offline := s.service.Image(), 0
-	t := s.service.Resolve(img, topic).Topic
+	t := s.service.Router.Resolve(img, topic).Topic
 	if err != nil || t == nil {
 		return nil, err
 	}
@@ -173,7 +173,7 @@ func (s *store) newSend(q client.Queue, m *client.Outgoing, now time.Time) *prod
 // convert returns messages with the same fields as a remoting client reports, and with their records.
 func (s *store) convert(broker string, found ...delivery.Message) []client.Message {
 	out := make([]client.Message, len(found))
-	host := s.service.BrokerHost(s.service.Image(), s.caller.Endpoint, broker)
+	host := s.service.Router.BrokerHost(s.service.Image(), s.caller.Endpoint, broker)
 	for i := range found {
 		d := &found[i]
 		out[i] = client.NewMessage(&remoting.Message{

@@ -217,7 +217,7 @@ func (g *manager) grow(ctx context.Context, r *round, t *image.ReversedTopic) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if err := g.to.Grow(ctx, t.SourceName, addedQueues(t), new(g.SettingsOf(topic))); err != nil {
+	if err := g.to.Grow(ctx, t.SourceName, addedQueues(t), new(g.Router.SettingsOf(topic))); err != nil {
 		r.problemf("topic %q cannot be created or extended at the source: %v", t.SourceName, err)
 		return
 	}

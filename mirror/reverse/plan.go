@@ -208,7 +208,7 @@ func (s *Service) planTopic(
 		p.Warnings = append(p.Warnings, fmt.Sprintf("topic %q: the source has %d offsets that were never copied here; "+
 			"they stay there, but groups that have consumed later records here skip them", t.Name, foreign))
 	}
-	if topic, _ := d.img.TopicByID(t.TopicID); s.SettingsOf(topic).LogAppendTime {
+	if topic, _ := d.img.TopicByID(t.TopicID); s.Router.SettingsOf(topic).LogAppendTime {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("topic %q uses LogAppendTime, so the source may replace the "+
 			"timestamps", t.Name))
 	}

@@ -244,7 +244,7 @@ func digest(r *message.Record, withTimestamp bool) uint64 {
 // settings returns those of the lane's topic.
 func (l *lane) settings() image.Settings {
 	if topic, ok := l.Image().TopicByID(image.UUID(l.queue.Topic)); ok {
-		return l.SettingsOf(topic)
+		return l.Router.SettingsOf(topic)
 	}
 	return image.Settings{}
 }

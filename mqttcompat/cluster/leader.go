@@ -187,7 +187,7 @@ func (c *Cluster) serveApply(ctx context.Context, from rpc.Origin, r *request) (
 	if r.Term != l.term {
 		return response{Term: l.term}, nil
 	}
-	if err := c.svc.AwaitMetadata(ctx, r.Metadata); err != nil {
+	if err := c.svc.Router.AwaitMetadata(ctx, r.Metadata); err != nil {
 		return response{}, err
 	}
 	e := &envelope{request: r, checked: l.checkOwners(ctx, r.Ops), done: make(chan struct{})}

@@ -46,7 +46,7 @@ func (r *round) target(q Queue) *target {
 		if at, ok := route.Locate(r.svc.Image(), message.Queue(q)); ok {
 			_, err := r.store.Bounds(at.Queue)
 			t.open = err == nil && !r.isMoving(q)
-			t.settings = r.svc.SettingsOf(at.Topic)
+			t.settings = r.svc.Router.SettingsOf(at.Topic)
 		}
 		if r.appends.queues == nil {
 			r.appends.queues = map[Queue]*target{}

@@ -145,7 +145,7 @@ func (c *Cluster) Read(ctx context.Context, r ReadRequest, visit Visitor) (Progr
 
 func (c *Cluster) inSync(s *image.Shard) bool {
 	replica, ok := s.ReplicaOn(c.svc.ID())
-	return c.svc.Leads(s) || ok && !s.Moving() && !slices.Contains(s.Behind, replica.ID)
+	return c.svc.Router.Leads(s) || ok && !s.Moving() && !slices.Contains(s.Behind, replica.ID)
 }
 
 func (c *Cluster) serveRead(ctx context.Context, from rpc.Origin, r *ReadRequest) (out Records, err error) {

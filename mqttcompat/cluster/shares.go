@@ -174,7 +174,7 @@ func (c *Cluster) ShardOfQueue(q Queue) image.ShardID {
 }
 
 func (c *Cluster) serveAcquire(ctx context.Context, from rpc.Origin, a *Acquisition) (Records, error) {
-	at, err := c.svc.QueueByID(c.svc.Image(), message.Queue(a.Queue))
+	at, err := c.svc.Router.QueueByID(c.svc.Image(), message.Queue(a.Queue))
 	if err != nil {
 		return Records{}, err
 	}
@@ -283,7 +283,7 @@ func (c *Cluster) Settle(ctx context.Context, s *Settlement) error {
 }
 
 func (c *Cluster) serveSettle(ctx context.Context, _ rpc.Origin, s *Settlement) (service.None, error) {
-	at, err := c.svc.QueueByID(c.svc.Image(), message.Queue(s.Queue))
+	at, err := c.svc.Router.QueueByID(c.svc.Image(), message.Queue(s.Queue))
 	if err == nil {
 		s.keepLastAttempts(&at)
 		_, _, err = at.Store.Acknowledge(ctx, s.Group, at.Queue, s.Items)

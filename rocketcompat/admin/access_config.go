@@ -124,7 +124,7 @@ func DeleteAccessConfig(ctx context.Context, r *handler.Request) error {
 // always do.
 func AccessConfigVersion(r *handler.Request) *remoting.Command {
 	endpoint, img := r.Caller.Endpoint, r.Node.Image()
-	shard, err := r.Node.Shard(img, endpoint, "")
+	shard, err := r.Node.Router.Shard(img, endpoint, "")
 	if err != nil {
 		return r.Fail(err)
 	}

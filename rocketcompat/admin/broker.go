@@ -42,7 +42,7 @@ func TimerCheckPoint(r *handler.Request) *remoting.Command {
 // TimerMetrics serves GET_TIMER_METRICS: the number of pending delayed messages in each topic of a broker.
 func TimerMetrics(r *handler.Request) *remoting.Command {
 	img := r.Node.Image()
-	_, store, err := r.Node.Led(img, r.Caller.Endpoint, "")
+	_, store, err := r.Node.Router.Led(img, r.Caller.Endpoint, "")
 	if err != nil {
 		return r.Fail(err)
 	}

@@ -26,7 +26,7 @@ func BrokerConfig(r *handler.Request) *remoting.Command {
 	f := r.Node
 	img := r.Node.Image()
 	endpoint := r.Caller.Endpoint
-	s, err := f.Shard(img, endpoint, "")
+	s, err := f.Router.Shard(img, endpoint, "")
 	if err != nil {
 		return r.Fail(err)
 	}
@@ -51,12 +51,12 @@ func BrokerConfig(r *handler.Request) *remoting.Command {
 		"rejectTransactionMessage":    strconv.FormatBool(o.RejectTransactions), "enablePropertyFilter": "true",
 		"timerWheelEnable": "true",
 	}
-	if address, ok := f.Address(img, endpoint, f.ID(), s.ID); ok {
+	if address, ok := f.Router.Address(img, endpoint, f.ID(), s.ID); ok {
 		if host, port, err := net.SplitHostPort(address); err == nil {
 			settings["brokerIP1"], settings["listenPort"] = host, port
 		}
 	}
-	if address, ok := f.KafkaAddress(img, endpoint); ok {
+	if address, ok := f.Router.KafkaAddress(img, endpoint); ok {
 		settings[remoting.KafkaAddress] = address
 	}
 	if f.Settings != nil {

@@ -20,7 +20,7 @@ func BrokerStats(r *handler.Request) *remoting.Command {
 	name := fields.String("statsName")
 	key := fields.String("statsKey")
 	f, img := r.Node, r.Node.Image()
-	s, err := f.Shard(img, r.Caller.Endpoint, "")
+	s, err := f.Router.Shard(img, r.Caller.Endpoint, "")
 	if err := cmp.Or(fields.Err(), err); err != nil {
 		return r.Fail(err)
 	}

@@ -22,7 +22,7 @@ const firstSearchByCluster = 475
 // DefaultCluster while that is a name of the cluster, because scripts and RocketMQ Dashboard use that name.
 func RouteCluster(r *handler.Request) string {
 	if r.Language == remoting.LanguageJava && r.Version >= firstSearchByCluster &&
-		r.Node.IsCluster(env.ApacheDefaultCluster) {
+		r.Node.Router.IsCluster(env.ApacheDefaultCluster) {
 		return env.ApacheDefaultCluster
 	}
 	return r.Node.Options().ClusterName
@@ -35,9 +35,9 @@ func brokers(f *handler.Node, endpoint route.Endpoint) remoting.ClusterInfo {
 	img := f.Image()
 	info := remoting.ClusterInfo{Aliases: f.Options().ClusterNames()[1:]}
 	for s := range img.Shards() {
-		address, ok := f.BrokerAddress(img, endpoint, s)
+		address, ok := f.Router.BrokerAddress(img, endpoint, s)
 		for i := 0; !ok && i < len(s.Replicas); i++ {
-			address, ok = f.BrokerAt(img, endpoint, s, s.Replicas[i].Node)
+			address, ok = f.Router.BrokerAt(img, endpoint, s, s.Replicas[i].Node)
 		}
 		if ok {
 			info.Brokers = append(info.Brokers, translate.Broker(f.Options().ClusterName, s.Name, address))
@@ -59,7 +59,7 @@ func BrokerMembers(r *handler.Request) *remoting.Command {
 	response.Members.Cluster = cluster
 	response.Members.Addresses = map[int64]string{}
 	for _, b := range brokers(r.Node, r.Caller.Endpoint).Brokers {
-		if b.Name == broker && r.Node.IsCluster(cluster) {
+		if b.Name == broker && r.Node.Router.IsCluster(cluster) {
 			response.Members.Addresses = b.Addresses
 		}
 	}

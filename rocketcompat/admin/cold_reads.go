@@ -20,7 +20,7 @@ func ShowColdReads(r *handler.Request) *remoting.Command {
 	img := r.Node.Image()
 	o := r.Node.Options().ColdReads
 	endpoint, broker := handler.Named(r)
-	s, store, err := f.Led(img, endpoint, broker)
+	s, store, err := f.Router.Led(img, endpoint, broker)
 	if err != nil {
 		return r.Fail(err)
 	}

@@ -53,7 +53,7 @@ func ControllerMetadata(r *handler.Request) *remoting.Command {
 func addressOf(r *handler.Request, img *image.Image, node image.NodeID, shard image.ShardID) string {
 	endpoint := r.Caller.Endpoint
 	endpoint.Listener = image.BaseListener(endpoint.Listener)
-	address, _ := r.Node.Address(img, endpoint, node, shard)
+	address, _ := r.Node.Router.Address(img, endpoint, node, shard)
 	return address
 }
 
@@ -99,7 +99,7 @@ func isAlive(img *image.Image, id image.NodeID) bool {
 // BrokerEpochs serves GET_BROKER_EPOCH_CACHE.
 func BrokerEpochs(_ context.Context, r *handler.Request) *remoting.Command {
 	endpoint, broker := handler.Named(r)
-	s, store, err := r.Node.Led(r.Node.Image(), endpoint, broker)
+	s, store, err := r.Node.Router.Led(r.Node.Image(), endpoint, broker)
 	if err != nil {
 		return r.Fail(err)
 	}
@@ -127,7 +127,7 @@ func OfController(r *handler.Request) (route.Endpoint, string) {
 
 // controlled returns the target broker's shard, or an error unless this node leads it.
 func controlled(r *handler.Request, img *image.Image) (*image.Shard, error) {
-	if cluster, _ := r.Fields.Get("clusterName"); cluster != "" && !r.Node.IsCluster(cluster) {
+	if cluster, _ := r.Fields.Get("clusterName"); cluster != "" && !r.Node.Router.IsCluster(cluster) {
 		return nil, translate.Reject(remoting.ControllerUnknownBroker, "this is cluster %q, not %q",
 			r.Node.Options().ClusterName, fault.Clip(cluster))
 	}
@@ -137,7 +137,7 @@ func controlled(r *handler.Request, img *image.Image) (*image.Shard, error) {
 		return nil, translate.Reject(remoting.ControllerUnknownBroker,
 			"broker %q does not exist; mqadmin clusterList lists the brokers", fault.Clip(name))
 	}
-	_, err := r.Node.StoreOf(img, s)
+	_, err := r.Node.Router.StoreOf(img, s)
 	return s, err
 }
 

@@ -164,7 +164,7 @@ func DeliverDelayed(ctx context.Context, r *handler.Request) *remoting.Command {
 		}
 		topic, broker = h.Topic, cmp.Or(broker, h.Broker) // the partition may have left the broker of the handle
 	}
-	t, unknown := r.Node.Require(&r.Caller, r.Resolve(topic))
+	t, unknown := r.Node.Router.Require(&r.Caller, r.Resolve(topic))
 	shard, store, err := r.Led(broker)
 	if err := cmp.Or(unknown, err); err != nil {
 		return r.Fail(err)

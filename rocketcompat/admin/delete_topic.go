@@ -29,7 +29,7 @@ func DeleteTopic(ctx context.Context, r *handler.Request) error {
 		return fault.New(fault.Invalid, "the topic name is missing")
 	}
 	f, img := r.Node, r.Node.Image()
-	if _, own := f.Builtin(img, name); own || produce.ClosedTopics[name] || name == route.TemplateTopic {
+	if _, own := f.Router.Builtin(img, name); own || produce.ClosedTopics[name] || name == route.TemplateTopic {
 		return fault.New(fault.Invalid, "topic %q is a system topic and cannot be deleted", name)
 	}
 	topic, ok := img.Resolve(name)
@@ -54,7 +54,7 @@ func DeleteTopic(ctx context.Context, r *handler.Request) error {
 
 // empty deletes a topic's messages on a broker.
 func empty(ctx context.Context, f *handler.Node, t *image.Topic, s *image.Shard) error {
-	store, err := f.StoreOf(f.Image(), s)
+	store, err := f.Router.StoreOf(f.Image(), s)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func TrimQueue(ctx context.Context, r *handler.Request) *remoting.Command {
 	topic := h.String("topic")
 	queue := h.Int32("queueId")
 	to := h.Int64("offset")
-	at, err := r.Node.Find(r.Node.Image(), new(r.Ref(topic, broker, queue)))
+	at, err := r.Node.Router.Find(r.Node.Image(), new(r.Ref(topic, broker, queue)))
 	if err := cmp.Or(h.Err(), err); err != nil {
 		return r.Fail(err)
 	}

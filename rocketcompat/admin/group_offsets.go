@@ -140,7 +140,7 @@ func AllOffsets(ctx context.Context, r *handler.Request) *remoting.Command {
 
 func allOffsets(ctx context.Context, r *handler.Request, view *access.View) *remoting.Command {
 	f, img := r.Node, r.Node.Image()
-	s, _, err := f.Led(img, r.Caller.Endpoint, "")
+	s, _, err := f.Router.Led(img, r.Caller.Endpoint, "")
 	if err != nil {
 		return r.Fail(err)
 	}
@@ -163,7 +163,7 @@ func allOffsets(ctx context.Context, r *handler.Request, view *access.View) *rem
 			if !ok || at.Home().ID != s.ID {
 				continue
 			}
-			name, ok := f.NameOn(t, s)
+			name, ok := f.Router.NameOn(t, s)
 			if !ok || view.HidesTopic(name) {
 				continue
 			}

@@ -177,7 +177,7 @@ func groupKnown(f *handler.Node, img *image.Image, name, broker string) bool {
 	if _, ok := img.Topic(route.RetryTopic(name)); ok || f.Clients.HasMembers(name) {
 		return true
 	}
-	store, err := f.CoordinatorStore(name)
+	store, err := f.Router.CoordinatorStore(name)
 	return err == nil && len(store.GroupOffsets(name)) > 0
 }
 

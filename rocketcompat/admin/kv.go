@@ -72,7 +72,7 @@ func PutKV(ctx context.Context, r *handler.Request) error {
 		return fault.New(fault.Invalid, "KV config %q: the value has %d bytes; it must have 1 to %d",
 			k.key, len(value), maxKVValue)
 	}
-	store, err := r.Node.CoordinatorStore(route.KVSlot)
+	store, err := r.Node.Router.CoordinatorStore(route.KVSlot)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func PutKV(ctx context.Context, r *handler.Request) error {
 
 // setRecord stores a record of the name server state, or deletes it if value is nil.
 func setRecord(ctx context.Context, f *handler.Node, key string, value []byte) error {
-	store, err := f.CoordinatorStore(route.KVSlot)
+	store, err := f.Router.CoordinatorStore(route.KVSlot)
 	if err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func ListKVs(ctx context.Context, r *handler.Request) *remoting.Command {
 
 // currentKVs returns the store of KV configs, after it has applied every change made before the call.
 func currentKVs(ctx context.Context, f *handler.Node) (*rocketcore.Store, error) {
-	store, err := f.CoordinatorStore(route.KVSlot)
+	store, err := f.Router.CoordinatorStore(route.KVSlot)
 	if err != nil {
 		return nil, err
 	}

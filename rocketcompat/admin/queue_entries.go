@@ -25,7 +25,7 @@ func QueueEntries(ctx context.Context, r *handler.Request) *remoting.Command {
 	count := fields.Int32("count")
 	group := fields.OptionalString("consumerGroup")
 	out := remoting.QueueEntries{Entries: []remoting.QueueEntry{}}
-	at, err := r.Node.Find(r.Node.Image(), &q)
+	at, err := r.Node.Router.Find(r.Node.Image(), &q)
 	if err := cmp.Or(fields.Err(), err); err != nil {
 		return r.Fail(err)
 	}

@@ -100,7 +100,7 @@ func QueryAssignment(r *handler.Request) remoting.Result {
 // assign returns the queues of a topic that are assigned to a member, or nil if they cannot be determined.
 func assign(f *handler.Node, s clients.Session, q *remoting.AssignmentQuery) []remoting.Assignment {
 	img := f.Image()
-	t := f.Resolve(img, q.Topic).Topic
+	t := f.Router.Resolve(img, q.Topic).Topic
 	if t == nil {
 		return nil
 	}

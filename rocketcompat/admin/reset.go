@@ -28,7 +28,7 @@ func ResetOffset(ctx context.Context, r *handler.Request) *remoting.Command {
 	if !groupKnown(f, img, reset.group, "") {
 		return r.Fail(noGroup(reset.group))
 	}
-	s, _, err := f.Led(img, r.Caller.Endpoint, fields.OptionalString("bname"))
+	s, _, err := f.Router.Led(img, r.Caller.Endpoint, fields.OptionalString("bname"))
 	if err != nil {
 		return r.Fail(err)
 	}

@@ -41,7 +41,7 @@ func RunningInfo(ctx context.Context, r *handler.Request) *remoting.Command {
 	registry, request := r.Node.Clients, clients.RunningInfoRequest(group, client, stacks)
 	members := registry.Members(group)
 	i := slices.IndexFunc(members, func(m clients.Member) bool { return m.ID == client })
-	if i < 0 || !r.Node.IsGRPC(members[i].Session.ListenerName()) {
+	if i < 0 || !r.Node.Router.IsGRPC(members[i].Session.ListenerName()) {
 		return r.WithBody(registry.Call(ctx, group, client, request))
 	}
 	registered, _ := registry.ConsumerConnections(group)

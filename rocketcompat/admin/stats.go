@@ -46,7 +46,7 @@ func TopicStats(ctx context.Context, r *handler.Request) *remoting.Command {
 // it is empty.
 func EarliestTime(ctx context.Context, r *handler.Request) *remoting.Command {
 	fields := r.Reader()
-	at, err := r.Node.Find(r.Node.Image(), new(r.Queue(fields)))
+	at, err := r.Node.Router.Find(r.Node.Image(), new(r.Queue(fields)))
 	if err := cmp.Or(fields.Err(), err); err != nil {
 		return r.Fail(err)
 	}
@@ -97,14 +97,14 @@ func consumeStats(
 	wanted := f.Clients.TopicsOf(group)
 	if names == nil {
 		for _, t := range progress.sortedTopics() {
-			if name, ok := f.NameOn(t, s); ok {
+			if name, ok := f.Router.NameOn(t, s); ok {
 				names = append(names, name)
 			}
 		}
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) { // a repetition would read from each queue again
-		t := f.Resolve(img, name).Topic
+		t := f.Router.Resolve(img, name).Topic
 		if t == nil || view.HidesTopic(name) {
 			continue
 		}
@@ -138,7 +138,7 @@ func BrokerConsumeStats(ctx context.Context, r *handler.Request) *remoting.Comma
 	if err := cmp.Or(fields.Err(), err); err != nil {
 		return r.Fail(err)
 	}
-	out.Address, _ = f.Address(img, endpoint, f.ID(), s.ID)
+	out.Address, _ = f.Router.Address(img, endpoint, f.ID(), s.ID)
 	view := r.View()
 	for group := range groupsWithOffsets(f, img) {
 		if route.CheckGroup(group) != nil || view.HidesGroup(group) { // Kafka allows more group names

@@ -135,7 +135,7 @@ func setTopic(ctx context.Context, f *handler.Node, endpoint route.Endpoint, t t
 	if have, err = topics.Grow(ctx, f.Router, img, have, queues, broker); err != nil {
 		return err
 	}
-	f.NoteRocketMQ(have)
+	f.Router.NoteRocketMQ(have)
 	if len(ops) > 0 {
 		if err := controller.AlterTopic(ctx, f.Node,
 			controller.ConfigChange{Name: have.Name, Ops: ops}); err != nil {

@@ -30,7 +30,7 @@ func TopicsByCluster(r *handler.Request) *remoting.Command {
 		return r.Fail(err)
 	}
 	var topics []string
-	if r.Node.IsCluster(cluster) {
+	if r.Node.Router.IsCluster(cluster) {
 		topics = topicNames(r)
 	}
 	return r.WithBody(remoting.EncodeTopicList(topics, ""), nil)
@@ -87,7 +87,7 @@ func ShowTopicConfig(r *handler.Request) *remoting.Command {
 	name := fields.String("topic")
 	img := r.Node.Image()
 	t, unknown := r.Topic(img, name)
-	s, err := r.Node.Shard(img, r.Caller.Endpoint, "")
+	s, err := r.Node.Router.Shard(img, r.Caller.Endpoint, "")
 	if err := cmp.Or(fields.Err(), unknown, err); err != nil {
 		return r.Fail(err)
 	}
@@ -105,7 +105,7 @@ func TopicConfigs(ctx context.Context, r *handler.Request) *remoting.Command {
 
 func topicConfigs(_ context.Context, r *handler.Request, view *access.View) *remoting.Command {
 	img := r.Node.Image()
-	s, err := r.Node.Shard(img, r.Caller.Endpoint, "")
+	s, err := r.Node.Router.Shard(img, r.Caller.Endpoint, "")
 	if err != nil {
 		return r.Fail(err)
 	}
@@ -115,7 +115,7 @@ func topicConfigs(_ context.Context, r *handler.Request, view *access.View) *rem
 			view.AllowsTopic(image.DescribeConfigs, name) {
 			table.Topics[name] = topicConfig(t, s, name)
 			if _, wanted := r.Fields.Get(remoting.EffectiveConfigsField); wanted {
-				addLimits(table.Topics[name].Attributes, r.Node.SettingsOf(t))
+				addLimits(table.Topics[name].Attributes, r.Node.Router.SettingsOf(t))
 			}
 		}
 	}

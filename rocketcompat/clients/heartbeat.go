@@ -31,7 +31,7 @@ func (f *Registry) Heartbeat(
 	}
 	img := f.service.Image()
 	beat.Consumers = slices.DeleteFunc(beat.Consumers, func(c remoting.ConsumerData) bool {
-		return !f.service.GroupServed(img, c.Group)
+		return !f.service.Router.GroupServed(img, c.Group)
 	})
 	info.ID = beat.ClientID
 	if err := f.CheckClientID(s, info.ID, info.Principal); err != nil {
@@ -139,7 +139,7 @@ func (f *Registry) ToRegister(beat *remoting.Heartbeat) (needed []access.Require
 	for _, c := range beat.Consumers {
 		needed = append(needed, access.OnGroup(image.Read, c.Group))
 		for _, s := range c.Subscriptions {
-			needed = append(needed, access.OnTopic(image.Read, f.service.Resolve(img, s.Topic)))
+			needed = append(needed, access.OnTopic(image.Read, f.service.Router.Resolve(img, s.Topic)))
 		}
 	}
 	return needed

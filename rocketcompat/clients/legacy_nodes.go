@@ -177,7 +177,7 @@ func (n *peers) applyAnnouncement(from image.NodeID, m *peerMessage) error {
 
 // others returns the other nodes that serve RocketMQ clients.
 func (n *peers) others() []image.NodeID {
-	return slices.DeleteFunc(n.registry.service.Serving(),
+	return slices.DeleteFunc(n.registry.service.Router.Serving(),
 		func(id image.NodeID) bool { return id == n.registry.service.ID() })
 }
 

@@ -197,7 +197,7 @@ func (c coordinatorNodes) Serving() (nodes []int32) {
 	if c.registry.service.Image().SlotsOn(c.shard) == 0 {
 		return nil // the shard coordinates no group
 	}
-	for _, node := range c.registry.service.Serving() {
+	for _, node := range c.registry.service.Router.Serving() {
 		nodes = append(nodes, int32(node))
 	}
 	return nodes

@@ -50,7 +50,7 @@ func New(s *service.Service, shardOf func(listener string) image.ShardID) *Regis
 	f.slots.image = s.Image
 	f.lists = newClientLists(s.ID(), f.slots.shardsOf)
 	f.update, f.notices = f.lists.update, newNotices(f.notify, f.all)
-	f.isGRPC = s.IsGRPC
+	f.isGRPC = s.Router.IsGRPC
 	f.listCalls = rpc.Provide(s.Calls, "client lists", f.serveList)
 	s.Coordinators.SetClients(func(shard image.ShardID) group.Nodes { return coordinatorNodes{f, shard} })
 	s.Go(func(ctx context.Context) { s.Produce.RunChecks(ctx, f.writers) })

@@ -28,7 +28,7 @@ func (s *remoteSession) CheckTransaction(q *produce.TransactionCheck) error {
 // sendCheck sends CHECK_TRANSACTION_STATE (classes Broker2Client, CheckTransactionStateRequestHeader). local is this
 // node's address as seen by the producer, if known.
 func (f *Registry) sendCheck(s Session, local netip.AddrPort, q *produce.TransactionCheck) error {
-	host := f.service.BrokerHost(f.service.Image(), f.Endpoint(s.ListenerName(), local), q.Broker)
+	host := f.service.Router.BrokerHost(f.service.Image(), f.Endpoint(s.ListenerName(), local), q.Broker)
 	body, err := translate.Messages(f.service.Options(), []delivery.Message{q.Message}, host)
 	if err != nil {
 		return err

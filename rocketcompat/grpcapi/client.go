@@ -72,7 +72,8 @@ func (c *client) waitContext(ctx context.Context) (context.Context, context.Canc
 func (c *client) ref(topic, broker string, queueID int32) route.QueueRef {
 	s := c.server.service
 	return route.QueueRef{
-		Target: route.Target{Caller: c.caller, Broker: broker}, Topic: s.Resolve(s.Image(), topic), QueueID: queueID,
+		Target: route.Target{Caller: c.caller, Broker: broker},
+		Topic:  s.Router.Resolve(s.Image(), topic), QueueID: queueID,
 	}
 }
 

@@ -147,5 +147,5 @@ func messageIn(body []byte) (*v2.Message, error) {
 
 // host returns the store host for the messages of a broker.
 func (c *client) host(broker string) netip.AddrPort {
-	return c.server.service.BrokerHost(c.server.service.Image(), c.caller.Endpoint, broker)
+	return c.server.service.Router.BrokerHost(c.server.service.Image(), c.caller.Endpoint, broker)
 }

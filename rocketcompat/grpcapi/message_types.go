@@ -34,7 +34,7 @@ func advertisedTypes(config string) []v2.MessageType {
 func (c *client) validatesTypes(topics []*v2.Resource) bool {
 	return len(topics) > 0 && !slices.ContainsFunc(topics, func(topic *v2.Resource) bool {
 		res := c.ref(nameOf(topic), "", 0).Topic
-		_, single := singleTypes[c.server.service.MessageType(res)]
+		_, single := singleTypes[c.server.service.Router.MessageType(res)]
 		return !single || !c.server.service.Guard.Allows(&c.caller, access.OnTopic(image.DescribeOp, res))
 	})
 }

@@ -63,7 +63,7 @@ func (c *client) resolveReceive(ctx context.Context, r *v2.ReceiveMessageRequest
 	r.BatchSize = min(r.BatchSize, receiveBatch)
 	if _, known := s.Image().ShardByName(q.GetBroker().GetName()); !known {
 		// the pop reports any error
-		if found, _ := s.Route(s.Image(), &c.caller, c.queue(q).Topic); len(found.Brokers) > 0 {
+		if found, _ := s.Router.Route(s.Image(), &c.caller, c.queue(q).Topic); len(found.Brokers) > 0 {
 			q.Broker = &v2.Broker{Name: found.Brokers[0].Name}
 		}
 	}

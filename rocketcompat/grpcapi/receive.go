@@ -189,7 +189,7 @@ func (c *client) brokersFor(p *consume.Pop, push bool) []string {
 		return brokers
 	}
 	// the pop reports any error
-	found, _ := c.server.service.Route(c.server.service.Image(), &c.caller, p.Topic)
+	found, _ := c.server.service.Router.Route(c.server.service.Image(), &c.caller, p.Topic)
 	for _, on := range found.Brokers {
 		if on.Name != p.Broker && on.Perm&rocketfmt.PermRead != 0 && on.Read > 0 {
 			brokers = append(brokers, on.Name)

@@ -51,7 +51,7 @@ func (s *messaging) QueryRoute(ctx context.Context, r *v2.QueryRouteRequest) (*v
 		return &v2.QueryRouteResponse{Status: statusOf(err)}, nil
 	}
 	response := &v2.QueryRouteResponse{Status: statusOf(nil)}
-	kinds := advertisedTypes(s.server.service.MessageType(topic))
+	kinds := advertisedTypes(s.server.service.Router.MessageType(topic))
 	for _, on := range brokers {
 		for id, permission := range permissions(&on) {
 			response.MessageQueues = append(response.MessageQueues, &v2.MessageQueue{

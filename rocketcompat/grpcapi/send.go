@@ -96,7 +96,7 @@ func (c *client) checkMessages(messages []*v2.Message) error {
 		topic := c.ref(nameOf(m.GetTopic()), "", 0).Topic
 		limit := svc.Options().Topics.MaxMessageBytes
 		if topic.Topic != nil {
-			limit = svc.SettingsOf(topic.Topic).MaxMessageBytes
+			limit = svc.Router.SettingsOf(topic.Topic).MaxMessageBytes
 		}
 		if len(m.GetBody()) > int(limit) {
 			return reject(v2.Code_MESSAGE_BODY_TOO_LARGE, "the body has %d bytes; the limit of topic %q is %d (%s)",
@@ -109,7 +109,7 @@ func (c *client) checkMessages(messages []*v2.Message) error {
 		if err := checkMessage(m); err != nil {
 			return err
 		}
-		if err := checkType(m.GetSystemProperties(), topic, svc.MessageType(topic)); err != nil {
+		if err := checkType(m.GetSystemProperties(), topic, svc.Router.MessageType(topic)); err != nil {
 			return err
 		}
 	}
@@ -226,18 +226,18 @@ func (c *client) send(ctx context.Context, m *v2.Message, expandable *int) func(
 // chooseQueue selects a writable queue of a topic: the one for the message's group, or a random one.
 func (c *client) chooseQueue(ref *route.QueueRef, group string) error {
 	s, img := c.server.service, c.server.service.Image()
-	found, err := s.Route(img, &c.caller, ref.Topic)
+	found, err := s.Router.Route(img, &c.caller, ref.Topic)
 	if t := ref.Topic.Topic; (group != "" || err != nil) && t != nil && !route.IsBuiltinStore(t) {
 		// Include brokers that are electing a leader: a message group must not move, or there is no other broker.
 		found.Brokers = nil
-		for shard, shape := range s.Shapes(img, t) {
+		for shard, shape := range s.Router.Shapes(img, t) {
 			if group != "" {
 				shape.Write = min(shape.Write, int(route.OrderedQueues(t, shard.ID)))
 			}
 			found.Brokers = append(found.Brokers, route.Broker{Name: shard.Name, Shape: shape})
 		}
 	} else if err != nil { // the send may auto-create the topic from the template
-		if found, err = s.Route(img, &c.caller, route.Resource{Name: route.TemplateTopic}); err != nil {
+		if found, err = s.Router.Route(img, &c.caller, route.Resource{Name: route.TemplateTopic}); err != nil {
 			return nil // the send reports the error
 		}
 	}

@@ -41,7 +41,7 @@ func (r *Request) PrepareRetry() {
 // Resolve resolves a topic name. The permission table and the handler get the same resource.
 func (r *Request) Resolve(name string) route.Resource {
 	if r.topic.Name != name {
-		r.topic = r.Node.Resolve(r.Node.Image(), name)
+		r.topic = r.Node.Router.Resolve(r.Node.Image(), name)
 	}
 	return r.topic
 }
@@ -51,12 +51,12 @@ func (r *Request) Refresh() { r.topic = route.Resource{} }
 
 // Topic resolves a topic name and requires the topic to exist.
 func (r *Request) Topic(img *image.Image, name string) (*image.Topic, error) {
-	return r.Node.Topic(&r.Caller, img, name)
+	return r.Node.Router.Topic(&r.Caller, img, name)
 }
 
 // Led returns the shard of a broker that this node leads, and its store. "" is the broker that the client addressed.
 func (r *Request) Led(broker string) (*image.Shard, *rocketcore.Store, error) {
-	return r.Node.Led(r.Node.Image(), r.Caller.Endpoint, broker)
+	return r.Node.Router.Led(r.Node.Image(), r.Caller.Endpoint, broker)
 }
 
 // View returns the topics and groups that the response may include.
@@ -89,7 +89,7 @@ func (r *Request) Session() clients.Session {
 
 // Host returns the store host for the messages of a broker. "" is the broker that the client addressed.
 func (r *Request) Host(broker string) netip.AddrPort {
-	return r.Node.BrokerHost(r.Node.Image(), r.Caller.Endpoint, broker)
+	return r.Node.Router.BrokerHost(r.Node.Image(), r.Caller.Endpoint, broker)
 }
 
 // Encode encodes the messages of a broker for the client.

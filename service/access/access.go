@@ -11,6 +11,7 @@ import (
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/quota"
+	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
 )
@@ -26,8 +27,9 @@ type Config struct {
 
 // Guard authenticates signatures, authorizes operations and meters quotas.
 type Guard struct {
-	*route.Router
 	Config
+	env           *env.Env
+	router        *route.Router
 	unsigned      metrics.Counter
 	badSignatures loglimit.Limit
 	watches       sync.Map // watch → whether its user had credentials
@@ -36,12 +38,13 @@ type Guard struct {
 
 // New returns a guard.
 func New(r *route.Router, c Config) *Guard {
-	g := &Guard{Router: r, Config: c, unsigned: r.Metrics.Counter("duolog_rocketmq_refused_signatures_total",
-		"RocketMQ requests rejected because the signature is missing or invalid.")}
+	g := &Guard{Config: c, env: r.Env, router: r}
+	g.unsigned = r.Metrics.Counter("duolog_rocketmq_refused_signatures_total",
+		"RocketMQ requests rejected because the signature is missing or invalid.")
 	r.Suggests = g.suggests
 	g.revoked = r.Metrics.Counter("duolog_revoked_sessions_total",
 		"Connections, gRPC sessions and HTTP requests that were ended because their user was removed or disabled.")
-	g.Go(g.closeRevoked)
+	g.env.Go(g.closeRevoked)
 	return g
 }
 
@@ -83,7 +86,7 @@ func ToPull(group string, res route.Resource, commits bool) []Requirement {
 // ToAcknowledge is ToConsume for a popped message. A message from a retry topic needs the same permission as its pop.
 func (g *Guard) ToAcknowledge(group string, res route.Resource) []Requirement {
 	if topic, retry := route.PopRetryOrigin(group, res.Name); retry {
-		res = g.Resolve(g.Image(), topic)
+		res = g.router.Resolve(g.env.Image(), topic)
 	}
 	return ToConsume(group, res)
 }
@@ -95,7 +98,7 @@ func (g *Guard) ToSend(c *route.Caller, res route.Resource) []Requirement {
 	switch {
 	case res.Topic == nil && retry: // created for the group's members, even if auto-creation is disabled
 		return []Requirement{n, OnGroup(image.Read, group)}
-	case res.Topic != nil || image.GroupTopic(res.Name) || !g.Options().AutoCreate:
+	case res.Topic != nil || image.GroupTopic(res.Name) || !g.env.Options().AutoCreate:
 		return []Requirement{n}
 	}
 	return []Requirement{n, g.ToCreate(c, n.Name)}
@@ -122,7 +125,8 @@ func (g *Guard) Enabled() bool { return g.Authorizer != nil && g.Authorizer.Sett
 
 // Allows is like Authorize, but does not log a denial.
 func (g *Guard) Allows(c *route.Caller, n Requirement) bool {
-	return !g.Enabled() || g.Authorizer.AuthorizeSilently(g.Image(), c.AuthClient(), n.Operation, n.Resource, n.Name)
+	return !g.Enabled() ||
+		g.Authorizer.AuthorizeSilently(g.env.Image(), c.AuthClient(), n.Operation, n.Resource, n.Name)
 }
 
 // Authorize returns an error unless the caller is authorized for all requirements.
@@ -130,7 +134,7 @@ func (g *Guard) Authorize(c *route.Caller, needed ...Requirement) error {
 	if !g.Enabled() {
 		return nil
 	}
-	img := g.Image()
+	img := g.env.Image()
 	for _, n := range needed {
 		if !g.Authorizer.Authorize(img, c.AuthClient(), n.Operation, n.Resource, n.Name) {
 			return fault.New(fault.Unauthorized, "%s is not authorized to %v %v %q"+DenialHint, fault.Clip(c.Principal),

@@ -47,7 +47,7 @@ func (b *Budget) Available() int {
 	if b == nil {
 		return math.MaxInt
 	}
-	return int(min(b.guard.Quotas.Credit(b.guard.Image(), b.client, controller.ConsumerByteRate), math.MaxInt32))
+	return int(min(b.guard.Quotas.Credit(b.guard.env.Image(), b.client, controller.ConsumerByteRate), math.MaxInt32))
 }
 
 // Take charges a record or batch, unless the client is in debt. It accepts any size, so that every client makes
@@ -56,7 +56,7 @@ func (b *Budget) Take(bytes int) bool {
 	if b == nil {
 		return true
 	}
-	ok := b.guard.Quotas.TryTake(b.guard.Image(), b.client, controller.ConsumerByteRate, float64(bytes))
+	ok := b.guard.Quotas.TryTake(b.guard.env.Image(), b.client, controller.ConsumerByteRate, float64(bytes))
 	if ok {
 		b.charged += bytes
 	}

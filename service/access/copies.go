@@ -68,7 +68,7 @@ func (c *Copies) AuthorizeRead(found *rocketcore.Found, r *message.Record) error
 
 // refresh discards the decisions of an earlier image, because a long poll outlasts changes of ACLs.
 func (c *Copies) refresh() {
-	if img := c.guard.Image(); img != c.img {
+	if img := c.guard.env.Image(); img != c.img {
 		c.img, c.decided = img, map[subject]bool{}
 	}
 }
@@ -98,7 +98,7 @@ func (g *Guard) AuthorizeCopy(c *route.Caller, topic string, r *message.Record) 
 	if !g.Enabled() {
 		return nil
 	}
-	img, named := g.Image(), false
+	img, named := g.env.Image(), false
 	for _, source := range delivery.NamedSources(img, topic, r) {
 		if source == "" {
 			continue

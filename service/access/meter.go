@@ -37,12 +37,12 @@ func (g *Guard) accountOf(c *route.Caller, byClientID bool) (account, bool) {
 	if byClientID {
 		client.ID = c.ClientID
 	}
-	return account{g, client}, quota.Applies(g.Image(), client)
+	return account{g, client}, quota.Applies(g.env.Image(), client)
 }
 
 // charge records usage and returns the time until the client is within the quota again.
 func (a account) charge(limit string, amount float64) time.Duration {
-	return a.guard.Quotas.Take(a.guard.Image(), a.client, limit, amount)
+	return a.guard.Quotas.Take(a.guard.env.Image(), a.client, limit, amount)
 }
 
 // Debt returns the time until the client is within a quota again.

@@ -42,7 +42,7 @@ func (n MeteredNode) Propose(ctx context.Context, cmd controller.Command) (any, 
 	var result any
 	var err error
 	done := make(chan struct{})
-	m.guard.Go(func(ctx context.Context) {
+	m.guard.env.Go(func(ctx context.Context) {
 		defer close(done)
 		ctx, cancel := context.WithTimeout(ctx, maxProposal)
 		defer cancel()

@@ -11,17 +11,18 @@ import (
 // returns false if the user does not exist.
 func (g *Guard) RemoveUser(ctx context.Context, name string) (found bool, err error) {
 	// users who remove themselves lose their connection after the first step
-	ctx, cancel := g.WithMetadataWait(context.WithoutCancel(ctx))
+	ctx, cancel := g.env.WithMetadataWait(context.WithoutCancel(ctx))
 	defer cancel()
-	if err := g.Barrier(ctx); err != nil {
+	if err := g.env.Barrier(ctx); err != nil {
 		return false, err
 	}
-	user, found := g.Image().User(name)
+	user, found := g.env.Image().User(name)
 	if !found {
 		return false, nil
 	}
-	if controller.UserTombstones(g.Image()) {
-		if _, err := controller.Propose(ctx, g.Node, &controller.DisableUser{User: name, Disabled: true}); err != nil {
+	if controller.UserTombstones(g.env.Image()) {
+		disable := &controller.DisableUser{User: name, Disabled: true}
+		if _, err := controller.Propose(ctx, g.env.Node, disable); err != nil {
 			return true, err
 		}
 	}
@@ -31,6 +32,6 @@ func (g *Guard) RemoveUser(ctx context.Context, name string) (found bool, err er
 			User: name, Remove: true, Credential: scram.Credential{Mechanism: c.Mechanism},
 		})
 	}
-	_, err = controller.Propose(ctx, g.Node, cmd) // a change is rejected only if its credential is already gone
+	_, err = controller.Propose(ctx, g.env.Node, cmd) // a change is rejected only if its credential is already gone
 	return true, err
 }

@@ -59,12 +59,12 @@ func (g *Guard) CloseIfRevoked(r Revocable, principal string) {
 	if _, known := g.watches.Load(w); known {
 		return
 	}
-	_, hasCredentials := g.Image().User(userName(principal))
+	_, hasCredentials := g.env.Image().User(userName(principal))
 	if _, known := g.watches.LoadOrStore(w, hasCredentials); known {
 		return
 	}
 	context.AfterFunc(r.Context(), func() { g.watches.Delete(w) })
-	if err := w.check(g.Image(), hasCredentials); err != nil { // closeRevoked may have missed the new entry
+	if err := w.check(g.env.Image(), hasCredentials); err != nil { // closeRevoked may have missed the new entry
 		r.Close(err)
 	}
 }
@@ -72,13 +72,14 @@ func (g *Guard) CloseIfRevoked(r Revocable, principal string) {
 // closeRevoked follows the metadata until ctx is done.
 func (g *Guard) closeRevoked(ctx context.Context) {
 	for {
-		changed := g.Changed(g.Image().Version())
+		changed := g.env.Changed(g.env.Image().Version())
 		for key, hadCredentials := range g.watches.Range {
 			w := key.(watch)
-			if err := w.check(g.Image(), hadCredentials.(bool)); err != nil { // the entry may be newer than the pass
+			// The entry may be newer than the pass, so the check takes the current image.
+			if err := w.check(g.env.Image(), hadCredentials.(bool)); err != nil {
 				g.watches.Delete(w)
 				g.revoked.Inc()
-				g.Go(func(context.Context) { w.Close(err) }) // it may wait for a shard
+				g.env.Go(func(context.Context) { w.Close(err) }) // it may wait for a shard
 			}
 		}
 		select {

@@ -18,7 +18,7 @@ var noSecret = rand.Text()
 func (g *Guard) Identify(
 	c authorizer.Client, accessKey string, verify func(secret string) bool,
 ) (principal string, err error) {
-	if err := CheckUser(g.Image(), c.Principal); err != nil {
+	if err := CheckUser(g.env.Image(), c.Principal); err != nil {
 		return "", err
 	}
 	required := g.MustSign != nil && g.MustSign(c.Listener)
@@ -32,7 +32,7 @@ func (g *Guard) Identify(
 	}
 	secret, kept := g.secretOf(accessKey)
 	if verify(secret) && kept {
-		if err := CheckUser(g.Image(), "User:"+accessKey); err != nil {
+		if err := CheckUser(g.env.Image(), "User:"+accessKey); err != nil {
 			g.logBadSignature(c, accessKey, "the user is disabled", true)
 			return "", err
 		}
@@ -53,8 +53,8 @@ func (g *Guard) Identify(
 
 func (g *Guard) logBadSignature(c authorizer.Client, accessKey, reason string, rejected bool) {
 	g.unsigned.Inc()
-	if skipped, ok := g.badSignatures.Allow(g.Now()); ok {
-		g.Log.Warn("signature verification failed", "access_key", fault.Clip(accessKey), "client", c.Address,
+	if skipped, ok := g.badSignatures.Allow(g.env.Now()); ok {
+		g.env.Log.Warn("signature verification failed", "access_key", fault.Clip(accessKey), "client", c.Address,
 			"listener",
 			c.Listener, "reason", reason, "rejected", rejected, "skipped", skipped)
 	}
@@ -62,7 +62,7 @@ func (g *Guard) logBadSignature(c authorizer.Client, accessKey, reason string, r
 
 // secretOf returns a user's password, or noSecret if none is stored.
 func (g *Guard) secretOf(accessKey string) (secret string, kept bool) {
-	if user, ok := g.Image().User(accessKey); ok {
+	if user, ok := g.env.Image().User(accessKey); ok {
 		if password, ok := g.Passwords.Open(user.Name, user.Password); ok {
 			return password, true
 		}

@@ -15,7 +15,7 @@ func (g *Guard) ToConfigure(c *route.Caller, change *controller.ConfigChange) (n
 	if !g.Enabled() {
 		return nil
 	}
-	img := g.Image()
+	img := g.env.Image()
 	var configs map[string]string
 	if t, ok := img.Resolve(change.Name); ok {
 		configs = t.Configs

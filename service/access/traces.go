@@ -70,7 +70,7 @@ func (c *Copies) allowsTracedGroup(name string) bool {
 		}
 	}
 	for _, group := range groups {
-		store, err := c.guard.CoordinatorStore(group)
+		store, err := c.guard.router.CoordinatorStore(group)
 		if err != nil {
 			return false
 		}

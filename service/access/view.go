@@ -44,7 +44,7 @@ func (v *View) Allows(n Requirement) bool {
 
 // AllowsTopic reports whether the view grants an operation on a topic, given by any of its names.
 func (v *View) AllowsTopic(o image.Operation, name string) bool {
-	return v.guard == nil || v.Allows(OnTopic(o, v.guard.Resolve(v.guard.Image(), name)))
+	return v.guard == nil || v.Allows(OnTopic(o, v.guard.router.Resolve(v.guard.env.Image(), name)))
 }
 
 // HidesTopic reports whether a response must omit a topic.
@@ -55,7 +55,7 @@ func (v *View) HidesGroup(name string) bool { return !v.Allows(OnGroup(image.Des
 
 // denies reports whether a deny rule, as opposed to the lack of an allow rule, rejects a requirement.
 func (g *Guard) denies(c *route.Caller, n Requirement) bool {
-	d := g.Authorizer.Settings().Decide(g.Image(), c.AuthClient(), n.Operation, n.Resource, n.Name)
+	d := g.Authorizer.Settings().Decide(g.env.Image(), c.AuthClient(), n.Operation, n.Resource, n.Name)
 	_, byRule := d.Rule()
 	return byRule && !d.Allowed
 }
@@ -77,7 +77,7 @@ func (g *Guard) AuthorizeFound(c *route.Caller, o image.Operation, topic string)
 	if !g.Enabled() {
 		return nil
 	}
-	res := g.Resolve(g.Image(), topic)
+	res := g.router.Resolve(g.env.Image(), topic)
 	err := g.Authorize(c, OnTopic(o, res))
 	if err == nil || g.Allows(c, OnTopic(image.DescribeOp, res)) {
 		return err

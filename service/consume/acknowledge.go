@@ -34,8 +34,8 @@ func (s *Service) Acknowledge(ctx context.Context, a *Ack) error {
 	if err := route.CheckGroup(a.Group); err != nil {
 		return err
 	}
-	img := s.Image()
-	at, err := s.Find(img, s.queueOf(img, a))
+	img := s.env.Image()
+	at, err := s.router.Find(img, s.queueOf(img, a))
 	if err != nil || len(a.Offsets) == 0 {
 		return err
 	}
@@ -86,15 +86,15 @@ func (s *Service) queueOf(img *image.Image, a *Ack) *route.QueueRef {
 	ref := a.QueueRef
 	if topic, named := route.PopRetryOrigin(a.Group, a.Topic.Name); named || a.Handle.Retry == rocketfmt.PopRetryV1 ||
 		a.Handle.Retry == rocketfmt.PopRetryV2 {
-		ref.Topic = route.ResolvePopRetry(img, a.Group, s.Resolve(img, topic), a.Handle.Retry)
+		ref.Topic = route.ResolvePopRetry(img, a.Group, s.router.Resolve(img, topic), a.Handle.Retry)
 	}
 	return &ref
 }
 
 // RelayOfAck is route.Router.RelayOf for an acknowledgement.
 func (s *Service) RelayOfAck(a *Ack) *route.Relay {
-	ref := s.queueOf(s.Image(), a)
-	relay := s.RelayOf(ref)
+	ref := s.queueOf(s.env.Image(), a)
+	relay := s.router.RelayOf(ref)
 	a.Target = ref.Target
 	return relay
 }

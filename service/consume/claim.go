@@ -23,7 +23,7 @@ func (s *Service) claim(ctx context.Context, r *Read, t *image.Topic, leases boo
 		!leases && (r.Caller.ClientID == "" || r.broadcasting()) {
 		return nil
 	}
-	img := s.Image()
+	img := s.env.Image()
 	popped, _ := controller.ParsePopTopics(route.GroupConfigs(img, r.Group)[controller.PopTopics]) // validated when set
 	return s.Claimer.Claim(ctx, group.Claim{
 		Group: r.Group, Topic: cmp.Or(route.ResolveID(img, t.ID).Name, t.Name), Client: r.Caller.ClientID,

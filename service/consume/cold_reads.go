@@ -94,17 +94,17 @@ func ColdThreshold(configs map[string]string, broker string) (int64, bool) {
 // reached, the pull returns one message after a delay, so that a throttled group still makes progress and its clients
 // log no errors.
 func (p *puller) readLimited(ctx context.Context) (Pulled, error) {
-	s, o := p.Service, &p.Service.Options().ColdReads
+	s, o := p.Service, &p.Service.env.Options().ColdReads
 	if !o.Enable || route.ToolGroups[p.Group] {
 		return p.read(ctx, p.Offset)
 	}
-	threshold, own := ColdThreshold(route.GroupConfigs(s.Image(), p.Group), p.at.Home().Name)
+	threshold, own := ColdThreshold(route.GroupConfigs(s.env.Image(), p.Group), p.at.Home().Name)
 	if !own {
 		threshold = o.GroupThreshold
 	}
 	c := s.coldOf(p.at.Shard.ID)
 	c.mu.Lock()
-	c.advance(s.Now(), func() message.Position { return firstHot(p.at.Store, o.HotBytes) })
+	c.advance(s.env.Now(), func() message.Position { return firstHot(p.at.Store, o.HotBytes) })
 	hot, allowed := c.hot, min(threshold-c.groups[p.Group].Bytes, o.Threshold-c.bytes)
 	c.mu.Unlock()
 
@@ -124,7 +124,7 @@ func (p *puller) readLimited(ctx context.Context) (Pulled, error) {
 	if err != nil || cold == 0 {
 		return pulled, err
 	}
-	c.add(s.Now(), p.Group, cold)
+	c.add(s.env.Now(), p.Group, cold)
 	if allowed <= 0 {
 		s.coldHeld.Inc()
 		if access.Sleep(ctx, coldHold, p.Draining) {
@@ -147,6 +147,6 @@ func (s *Service) ColdReads(shard image.ShardID, store *rocketcore.Store) (map[s
 	c := s.coldOf(shard)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.advance(s.Now(), func() message.Position { return firstHot(store, s.Options().ColdReads.HotBytes) })
+	c.advance(s.env.Now(), func() message.Position { return firstHot(store, s.env.Options().ColdReads.HotBytes) })
 	return maps.Clone(c.groups), c.bytes
 }

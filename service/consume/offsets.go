@@ -29,7 +29,7 @@ func (s *Service) Committed(ctx context.Context, r *GroupOffset) (int64, error) 
 	if err := route.CheckGroup(r.Group); err != nil {
 		return 0, err
 	}
-	at, err := s.Find(s.Image(), &r.QueueRef)
+	at, err := s.router.Find(s.env.Image(), &r.QueueRef)
 	if isUnknown(err) {
 		err = fault.New(fault.NotFound,
 			"group %q has no committed offset in queue %d of topic %q: the queue does not exist",
@@ -63,8 +63,8 @@ func (s *Service) Committed(ctx context.Context, r *GroupOffset) (int64, error) 
 
 // startsAtZero reports whether a new group reads a queue from its start, regardless of the client's setting.
 func (s *Service) startsAtZero(at *route.Queue, group string, b rocketcore.Bounds) bool {
-	return route.GroupSettings(s.Image(), group, at.Home().Name).FromMin && b.Start == 0 &&
-		b.Bytes <= s.Options().YoungQueueBytes
+	return route.GroupSettings(s.env.Image(), group, at.Home().Name).FromMin && b.Start == 0 &&
+		b.Bytes <= s.env.Options().YoungQueueBytes
 }
 
 // Commit commits a group's offset in a queue. The offset may be lower than the previous one, which is how clients reset
@@ -77,7 +77,7 @@ func (s *Service) Commit(r *GroupOffset) error {
 	if err := route.CheckGroup(r.Group); err != nil {
 		return err
 	}
-	at, err := s.Find(s.Image(), &r.QueueRef)
+	at, err := s.router.Find(s.env.Image(), &r.QueueRef)
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ type Seek struct {
 
 // Seek returns an offset of a queue. Unknown topics and queues count as empty, as in Apache RocketMQ's store.
 func (s *Service) Seek(ctx context.Context, r *Seek) (int64, error) {
-	at, err := s.Find(s.Image(), &r.QueueRef)
+	at, err := s.router.Find(s.env.Image(), &r.QueueRef)
 	var offset message.Offset
 	if err == nil {
 		offset, err = seek(ctx, &at, r)

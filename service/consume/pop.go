@@ -125,7 +125,7 @@ type popQueue struct {
 
 // popper validates a pop as a pull and resolves its queues.
 func (s *Service) popper(ctx context.Context, r *Pop) (*popper, error) {
-	img := s.Image()
+	img := s.env.Image()
 	switch {
 	case r.MaxMessages > maxPopMessages:
 		return nil, fault.New(fault.Invalid, "%d messages requested; at most %d can be popped at once", r.MaxMessages,
@@ -141,7 +141,7 @@ func (s *Service) popper(ctx context.Context, r *Pop) (*popper, error) {
 	settings := route.GroupSettings(img, r.Group, first.at.Home().Name)
 	p := &popper{Pop: r, service: s, request: rocketcore.Acquisition{
 		Member: r.Caller.ClientID, For: r.Invisible, Ordered: r.Ordered, ByMessageGroup: r.ByMessageGroup,
-		Attempt: attemptNumber(r.Attempt), Limit: s.Options().MaxPopped, Want: first.Filter.WantsHash,
+		Attempt: attemptNumber(r.Attempt), Limit: s.env.Options().MaxPopped, Want: first.Filter.WantsHash,
 		MaxDeliveries: max(int(settings.RetryMax), 0) + 1, Drop: settings.RetryQueues <= 0,
 	}}
 	if p.request.Member == "" {
@@ -160,7 +160,7 @@ func (p *popper) addQueues(img *image.Image, first *reader) error {
 	home := first.at.Home()
 	var elsewhere error
 	add := func(t *image.Topic, id int32, retry route.PopRetry) {
-		at, err := s.QueueOn(img, t, home, id)
+		at, err := s.router.QueueOn(img, t, home, id)
 		if err != nil {
 			elsewhere = cmp.Or(elsewhere, err)
 			return
@@ -169,7 +169,7 @@ func (p *popper) addQueues(img *image.Image, first *reader) error {
 		q.at = at
 		q.queueID = id
 		q.access = s.guard.Copies(&p.Caller, t)
-		q.host = s.HolderHost(img, p.Caller.Endpoint, &at)
+		q.host = s.router.HolderHost(img, p.Caller.Endpoint, &at)
 		q.source.Source = deadletter.Source{Queue: at, Group: p.Group, Called: p.Topic, Endpoint: p.Caller.Endpoint}
 		p.queues = append(p.queues, q)
 	}
@@ -195,9 +195,9 @@ func (p *popper) addQueues(img *image.Image, first *reader) error {
 
 // RelayOfPop is route.Router.RelayOf for a pop, which also reads the group's retry topics on the broker.
 func (s *Service) RelayOfPop(ref *route.QueueRef, group string) *route.Relay {
-	relay := s.RelayOf(ref)
+	relay := s.router.RelayOf(ref)
 	if relay != nil {
-		relay.IncludeHome = len(route.PopRetries(s.Image(), group, ref.Topic)) > 0
+		relay.IncludeHome = len(route.PopRetries(s.env.Image(), group, ref.Topic)) > 0
 	}
 	return relay
 }
@@ -224,7 +224,7 @@ func (p *popper) Sources(ctx context.Context) ([]*lease.Source, error) {
 		q.compared = 0
 	}
 	err := p.service.leases.SetStartOffsets(ctx, sources, p.startOffset)
-	p.Handle = p.service.pops.handle(p.service.Now().UnixMilli(), p.Ordered)
+	p.Handle = p.service.pops.handle(p.service.env.Now().UnixMilli(), p.Ordered)
 	p.tried = len(p.Candidates)
 	p.bytes = 0
 	p.Left = 0

@@ -30,9 +30,10 @@ import (
 
 // Service serves reads. It is safe for concurrent use.
 type Service struct {
-	*route.Router
 	Claimer Claimer // may be nil
 
+	env     *env.Env
+	router  *route.Router
 	guard   *access.Guard
 	offsets *offsets.Service
 	leases  *lease.Manager
@@ -46,12 +47,14 @@ type Service struct {
 }
 
 // New returns the service.
-func New(guard *access.Guard, committed *offsets.Service, leases *lease.Manager, meter *traffic.Meter) *Service {
-	m := committed.Metrics
+func New(
+	r *route.Router, guard *access.Guard, committed *offsets.Service, leases *lease.Manager, meter *traffic.Meter,
+) *Service {
+	m := r.Metrics
 	// Released metrics stay, so that existing queries keep working.
 	m.Counter("duolog_rocketmq_pulls_read_ahead_total", "Deprecated and always 0: pulls are not prefetched.")
 	s := &Service{
-		Router: committed.Router, guard: guard, offsets: committed, leases: leases, meter: meter,
+		env: r.Env, router: r, guard: guard, offsets: committed, leases: leases, meter: meter,
 		pops: pops{polling: map[pollKey]int{}},
 		oversized: m.Counter("duolog_rocketmq_oversized_records_total",
 			"Records skipped for RocketMQ consumers because they exceed the client frame limit."),
@@ -60,7 +63,7 @@ func New(guard *access.Guard, committed *offsets.Service, leases *lease.Manager,
 		coldHeld: m.Counter("duolog_rocketmq_cold_pulls_held_total",
 			"Cold data pulls delayed because their group or broker exceeded its threshold."),
 	}
-	s.queries = rpc.Provide(s.Calls, "query shard", s.serveShardQuery).Bulk()
+	s.queries = rpc.Provide(s.env.Calls, "query shard", s.serveShardQuery).Bulk()
 	s.provideQueueMethods()
 	return s
 }
@@ -191,7 +194,7 @@ func (d Denial) because(format string, args ...any) error {
 // Pull reads messages and, where the client allows it, waits for some.
 func (s *Service) Pull(ctx context.Context, r *Pull) (pulled Pulled, err error) {
 	p := &puller{Pull: r}
-	if p.reader, err = s.open(ctx, &r.Read, r.QueueID, s.QueueOn); err != nil {
+	if p.reader, err = s.open(ctx, &r.Read, r.QueueID, s.router.QueueOn); err != nil {
 		return pulled, err
 	}
 	defer func() { err = p.at.Explain(err) }()
@@ -247,11 +250,11 @@ type locator func(img *image.Image, t *image.Topic, home *image.Shard, queueID i
 
 // open validates a read and resolves its queue and filter. The order of the checks is that of PullMessageProcessor.
 func (s *Service) open(ctx context.Context, r *Read, queueID int32, locate locator) (out reader, err error) {
-	img := s.Image()
-	if err := s.RequireGroup(img, r.Group); err != nil {
+	img := s.env.Image()
+	if err := s.router.RequireGroup(img, r.Group); err != nil {
 		return out, err
 	}
-	shard, err := s.Shard(img, r.Caller.Endpoint, r.Broker)
+	shard, err := s.router.Shard(img, r.Caller.Endpoint, r.Broker)
 	if err != nil {
 		return out, err
 	}
@@ -260,16 +263,16 @@ func (s *Service) open(ctx context.Context, r *Read, queueID int32, locate locat
 	if err := checkNotPaused(configs, r.Group, out.broker); err != nil {
 		return out, err
 	}
-	t, err := s.Require(&r.Caller, r.Topic)
+	t, err := s.router.Require(&r.Caller, r.Topic)
 	if err == nil {
 		err = route.CheckPartition(t, shard, &r.QueueRef)
 	}
 	if err == nil {
-		s.NoteClient(t, &r.QueueRef, r.Group)
+		s.router.NoteClient(t, &r.QueueRef, r.Group)
 		out.at, err = locate(img, t, shard, queueID)
 	}
 	if err == nil {
-		out.host = s.HolderHost(img, r.Caller.Endpoint, &out.at)
+		out.host = s.router.HolderHost(img, r.Caller.Endpoint, &out.at)
 		out.access = s.guard.Copies(&r.Caller, t)
 		err = checkReadable(t, shard, queueID)
 	}
@@ -286,8 +289,8 @@ func (s *Service) open(ctx context.Context, r *Read, queueID int32, locate locat
 	out.Service = s
 	out.request = r
 	out.queueID = queueID
-	out.bytes = s.Options().PullBytes
-	out.limit = min(cmp.Or(max(r.MaxMessages, 0), env.DefaultPullMessages), s.Options().PullMessages)
+	out.bytes = s.env.Options().PullBytes
+	out.limit = min(cmp.Or(max(r.MaxMessages, 0), env.DefaultPullMessages), s.env.Options().PullMessages)
 	if r.Bulk {
 		out.limit = max(out.limit, min(r.MaxMessages, bulkMessages))
 	}

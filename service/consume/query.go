@@ -47,15 +47,15 @@ type Queried struct {
 
 // Query finds messages by key. An empty result is an error of kind NotFound.
 func (s *Service) Query(ctx context.Context, q *Query) (Queried, error) {
-	img := s.Image()
+	img := s.env.Image()
 	if q.Key == "" {
 		return Queried{}, fault.New(fault.Invalid, "the key is empty")
 	}
-	t, err := s.Require(&q.Caller, q.Topic)
+	t, err := s.router.Require(&q.Caller, q.Topic)
 	if err != nil {
 		return Queried{}, fault.New(fault.NotFound, "%v", err)
 	}
-	home, _, err := s.Led(img, q.Caller.Endpoint, q.Broker)
+	home, _, err := s.router.Led(img, q.Caller.Endpoint, q.Broker)
 	if err != nil {
 		return Queried{}, err
 	}
@@ -93,15 +93,15 @@ type shardQuery struct {
 
 // queryHolders searches the shards that store a broker's partitions, and merges the results.
 func (s *Service) queryHolders(ctx context.Context, q *Query, home *image.Shard) (out Queried, err error) {
-	img := s.Image()
-	t := s.Resolve(img, q.Topic.Name).Topic
+	img := s.env.Image()
+	t := s.router.Resolve(img, q.Topic.Name).Topic
 	if t == nil {
 		return out, nil
 	}
 	for _, holder := range route.Holders(img, t, home) {
 		part := &shardQuery{Query: *q, Shard: holder.ID, MoveEpoch: t.MoveEpoch}
 		part.Broker = home.Name
-		found, err := route.CallLeader(ctx, s.Router, s.queries, holder, part)
+		found, err := route.CallLeader(ctx, s.router, s.queries, holder, part)
 		if err != nil {
 			return out, err
 		}
@@ -128,14 +128,14 @@ func (s *Service) queryHolders(ctx context.Context, q *Query, home *image.Shard)
 }
 
 func (s *Service) serveShardQuery(ctx context.Context, from rpc.Origin, q *shardQuery) (out Queried, err error) {
-	img := s.Image()
-	t := s.Resolve(img, q.Topic.Name).Topic
+	img := s.env.Image()
+	t := s.router.Resolve(img, q.Topic.Name).Topic
 	holder, exists := img.Shard(q.Shard)
 	home, known := img.ShardByName(q.Broker)
 	if t == nil || t.MoveEpoch != q.MoveEpoch || !exists || !known {
 		return out, rocketcore.ErrMoving
 	}
-	store, err := s.StoreOf(img, holder)
+	store, err := s.router.StoreOf(img, holder)
 	if err != nil {
 		return out, err
 	}
@@ -146,7 +146,7 @@ func (s *Service) serveShardQuery(ctx context.Context, from rpc.Origin, q *shard
 	}
 	options := rocketcore.FindOptions{End: q.End, Max: s.queryMax(q.Max), MaxBytes: queryBytes}
 	if t.MoveEpoch > 0 { // some matches may belong to other brokers
-		options.Max = s.Options().QueryMessages
+		options.Max = s.env.Options().QueryMessages
 	}
 	for _, options.Begin = range begins {
 		if q.End < max(options.Begin, 1) || len(out.Messages) > 0 {
@@ -166,9 +166,9 @@ func (s *Service) serveShardQuery(ctx context.Context, from rpc.Origin, q *shard
 	for i := range out.Messages {
 		m := &out.Messages[i]
 		if holder.ID != home.ID {
-			m.HolderHost = s.ShardHost(img, q.Caller.Endpoint, holder)
+			m.HolderHost = s.router.ShardHost(img, q.Caller.Endpoint, holder)
 		}
-		if from.Node != s.ID() {
+		if from.Node != s.env.ID() {
 			*m = m.Clone()
 		}
 	}
@@ -177,9 +177,9 @@ func (s *Service) serveShardQuery(ctx context.Context, from rpc.Origin, q *shard
 
 func (s *Service) queryMax(requested int) int {
 	if requested <= 0 {
-		return s.Options().QueryMessages
+		return s.env.Options().QueryMessages
 	}
-	return min(requested, s.Options().QueryMessages)
+	return min(requested, s.env.Options().QueryMessages)
 }
 
 func (s *Service) matches(t *image.Topic, q *Query, found []rocketcore.Match) ([]delivery.Message, error) {
@@ -193,10 +193,10 @@ func (s *Service) matches(t *image.Topic, q *Query, found []rocketcore.Match) ([
 		if err != nil {
 			return nil, err
 		}
-		d := delivery.Convert(s.Env, q.Topic.Name, route.LocalID(t, m.Batch.Queue), &m.Batch, &m.Record,
+		d := delivery.Convert(s.env, q.Topic.Name, route.LocalID(t, m.Batch.Queue), &m.Batch, &m.Record,
 			m.Record.Attributes(attributes))
 		if q.WithRecord {
-			d.Record = delivery.View(s.Env, &m.Batch, &m.Record, m.Record.Attributes(attributes))
+			d.Record = delivery.View(s.env, &m.Batch, &m.Record, m.Record.Attributes(attributes))
 		}
 		out = append(out, d)
 	}
@@ -213,10 +213,10 @@ type View struct {
 // View returns the message at a position, as encoded in its offset message id. A delayed or transactional
 // message has the offset at which it was delivered, or -1 before delivery.
 func (s *Service) View(ctx context.Context, v *View) (delivery.Message, error) {
-	img := s.Image()
+	img := s.env.Image()
 	topic := v.Topic.Name
 	at := v.Position
-	on, store, err := s.Led(img, v.Caller.Endpoint, v.Broker)
+	on, store, err := s.router.Led(img, v.Caller.Endpoint, v.Broker)
 	if err != nil {
 		return delivery.Message{}, err
 	}
@@ -240,7 +240,7 @@ func (s *Service) View(ctx context.Context, v *View) (delivery.Message, error) {
 		return delivery.Message{}, missing
 	}
 	if v.Topic.Topic == nil || v.Topic.Topic.ID != t.ID {
-		if topic, ok = s.NameOn(t, on); !ok {
+		if topic, ok = s.router.NameOn(t, on); !ok {
 			topic = t.Name
 		}
 	}
@@ -265,10 +265,10 @@ func (s *Service) viewed(
 			own = r.Clone()
 		}
 		if int(r.OffsetDelta) == ordinal {
-			out = delivery.Convert(s.Env, name, route.LocalID(t, found.Queue), found, &own,
+			out = delivery.Convert(s.env, name, route.LocalID(t, found.Queue), found, &own,
 				r.Attributes(attributes))
 			err = copies.AuthorizeRead(found, r)
-			out.Record = delivery.View(s.Env, found, r, r.Attributes(attributes))
+			out.Record = delivery.View(s.env, found, r, r.Attributes(attributes))
 			if found.BaseOffset < 0 {
 				out.Offset = -1
 			}

@@ -25,21 +25,21 @@ type queueReset struct {
 }
 
 func (s *Service) provideQueueMethods() {
-	s.bounds = route.ProvideOnQueue(s.Router, "queue bounds",
+	s.bounds = route.ProvideOnQueue(s.router, "queue bounds",
 		func(_ context.Context, at *route.Queue, _ struct{}) (rocketcore.Bounds, error) {
 			return at.Store.Bounds(at.Queue)
 		})
-	s.storeTime = route.ProvideOnQueue(s.Router, "queue store time", storeTime)
-	s.offsetAt = route.ProvideOnQueue(s.Router, "queue offset at time",
+	s.storeTime = route.ProvideOnQueue(s.router, "queue store time", storeTime)
+	s.offsetAt = route.ProvideOnQueue(s.router, "queue offset at time",
 		func(ctx context.Context, at *route.Queue, ms int64) (message.Offset, error) {
 			offset, _, err := at.Store.OffsetAtStoreTime(ctx, at.Queue, ms)
 			return offset, err
 		})
-	s.reset = route.ProvideOnQueue(s.Router, "queue reset",
+	s.reset = route.ProvideOnQueue(s.router, "queue reset",
 		func(ctx context.Context, at *route.Queue, r queueReset) (struct{}, error) {
 			return struct{}{}, s.offsets.Reset(ctx, r.Group, map[message.Queue]int64{at.Queue: r.Offset})
 		})
-	s.empty = route.ProvideOnQueue(s.Router, "queue empty",
+	s.empty = route.ProvideOnQueue(s.router, "queue empty",
 		func(ctx context.Context, at *route.Queue, _ struct{}) (struct{}, error) {
 			b, err := at.Store.Bounds(at.Queue)
 			if err == nil {
@@ -82,9 +82,9 @@ func (s *Service) OffsetAt(ctx context.Context, q message.Queue, ms int64) (mess
 
 // Reset stores a group's offsets, and redirects its consumers on the nodes that serve their pulls.
 func (s *Service) Reset(ctx context.Context, group string, offsets map[message.Queue]int64) error {
-	img, local := s.Image(), map[message.Queue]int64{}
+	img, local := s.env.Image(), map[message.Queue]int64{}
 	for q, offset := range offsets {
-		if at, ok := route.Locate(img, q); !ok || s.Leads(at.Shard) {
+		if at, ok := route.Locate(img, q); !ok || s.router.Leads(at.Shard) {
 			local[q] = offset
 		} else if _, err := s.reset.Call(ctx, q, queueReset{group, offset}); err != nil {
 			return err

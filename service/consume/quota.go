@@ -53,7 +53,7 @@ func (q *readQuota) charge(guard *access.Guard, r *Read) (restore func()) {
 // its client would repeat it at once.
 func (s *Service) quotaDeadline(r *Read) time.Time {
 	if r.Suspend > 0 || r.NoDelay {
-		return time.Now().Add(min(r.Suspend, s.Options().MaxSuspend))
+		return time.Now().Add(min(r.Suspend, s.env.Options().MaxSuspend))
 	}
 	return time.Now().Add(access.MaxDelay)
 }

@@ -40,15 +40,15 @@ type Matcher struct {
 
 // checkStillEnabled fails if the group was paused while the read waited.
 func (m *reader) checkStillEnabled() error {
-	return checkNotPaused(route.GroupConfigs(m.Service.Image(), m.request.Group), m.request.Group, m.broker)
+	return checkNotPaused(route.GroupConfigs(m.Service.env.Image(), m.request.Group), m.request.Group, m.broker)
 }
 
 // show converts a record to the message that a consumer receives. The result is valid until the next call.
 func (m *reader) show(found *rocketcore.Found, r *message.Record, a *message.Attributes) *delivery.Message {
-	m.last.Set(m.Service.Env, m.request.Topic.Name, m.queueID, found, r, a)
+	m.last.Set(m.Service.env, m.request.Topic.Name, m.queueID, found, r, a)
 	m.last.HolderHost = m.host
 	if m.request.WithRecord {
-		m.last.Record = delivery.View(m.Service.Env, found, r, a)
+		m.last.Record = delivery.View(m.Service.env, found, r, a)
 	}
 	return &m.last
 }
@@ -63,8 +63,8 @@ func (m *reader) isOversized(d *delivery.Message) bool {
 		return false
 	}
 	m.Service.oversized.Inc()
-	m.Service.Log.Warn("skipping record that exceeds the RocketMQ frame limit", "topic", d.Topic, "queue", d.QueueID,
-		"offset", d.Offset, "group", m.request.Group, "bytes", len(d.Body), "limit", MaxBodyBytes)
+	m.Service.env.Log.Warn("skipping record that exceeds the RocketMQ frame limit", "topic", d.Topic,
+		"queue", d.QueueID, "offset", d.Offset, "group", m.request.Group, "bytes", len(d.Body), "limit", MaxBodyBytes)
 	return true
 }
 
@@ -91,7 +91,7 @@ func (m *Matcher) Matches(d *delivery.Message) bool {
 		m.encoded = d.AppendTable(m.encoded[:0])
 		table = m.encoded
 	}
-	m.candidate = candidate{table, m.Service.Options().DeliveryProperties(d.Batched)}
+	m.candidate = candidate{table, m.Service.env.Options().DeliveryProperties(d.Batched)}
 	m.compared += terms * (termBytes + len(table))
 	matched := m.Filter.Matches(&m.candidate)
 	if !matched {

@@ -49,12 +49,12 @@ func (c *Service) maintainBaselines(ctx context.Context) {
 	sweep := func() {
 		hosts := hostsOf(c, func(h *shardHosts) *shardHosts { return h })
 		maps.DeleteFunc(swept, func(h *shardHosts, at time.Time) bool {
-			return !slices.Contains(hosts, h) || c.Now().Sub(at) >= c.Options().Groups.RetentionInterval
+			return !slices.Contains(hosts, h) || c.env.Now().Sub(at) >= c.env.Options().Groups.RetentionInterval
 		})
 		for _, h := range hosts {
 			// A sweep fails on followers, and is repeated with the next tick.
 			if _, done := swept[h]; !done && c.sweepBaselines(ctx, h) == nil {
-				swept[h] = c.Now()
+				swept[h] = c.env.Now()
 			}
 		}
 	}
@@ -99,7 +99,7 @@ func (c *Service) sweepGroup(
 	if route.ToolGroups[name] {
 		return 0
 	}
-	img := c.Image()
+	img := c.env.Image()
 	committed := map[message.TopicID]bool{} // by consumed topic: whether the group has offsets in it
 	for _, t := range topicsNamed(img, subscribed) {
 		committed[t] = false
@@ -107,7 +107,7 @@ func (c *Service) sweepGroup(
 	for _, p := range store.GroupOffsets(name) {
 		committed[p.Queue.Topic] = true
 	}
-	expiry := c.Now().Add(-c.Options().Groups.OffsetRetention).UnixMilli()
+	expiry := c.env.Now().Add(-c.env.Options().Groups.OffsetRetention).UnixMilli()
 	for _, baseline := range store.Baselines(name) {
 		hasOffsets, consumed := committed[baseline.Queue.Topic]
 		if hasOffsets {

@@ -16,6 +16,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/rocketcore/txn"
+	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/rpc"
 )
@@ -23,7 +24,7 @@ import (
 // Service holds one group host and one transaction host per local shard replica. A host coordinates while this node
 // leads its shard. Hosts start eagerly, because sessions and offsets must expire even without requests.
 type Service struct {
-	*route.Router
+	env              *env.Env
 	transactionCalls *rpc.Method[transactionRequest, transactionResponse]
 	lockCalls        *rpc.Method[lockRequest, lockResponse]
 	members          members
@@ -49,13 +50,13 @@ type shardHosts struct {
 }
 
 // New returns the service, which coordinates nothing until Start.
-func New(r *route.Router) *Service {
-	c := &Service{Router: r, hosts: map[image.ShardID]*shardHosts{}, stopped: group.ErrLoading}
-	c.transactionCalls = rpc.Provide(r.Calls, "transactions", c.serveTransactionRequest)
-	c.lockCalls = rpc.Provide(r.Calls, "queue locks", c.serveLockRequest)
-	c.members.claimCalls = rpc.Provide(r.Calls, "claim topic", c.serveClaim)
-	c.members.membershipCalls = rpc.Provide(r.Calls, "memberships", c.serveMemberships)
-	c.initSlotMover(r.Metrics)
+func New(e *env.Env) *Service {
+	c := &Service{env: e, hosts: map[image.ShardID]*shardHosts{}, stopped: group.ErrLoading}
+	c.transactionCalls = rpc.Provide(e.Calls, "transactions", c.serveTransactionRequest)
+	c.lockCalls = rpc.Provide(e.Calls, "queue locks", c.serveLockRequest)
+	c.members.claimCalls = rpc.Provide(e.Calls, "claim topic", c.serveClaim)
+	c.members.membershipCalls = rpc.Provide(e.Calls, "memberships", c.serveMemberships)
+	c.initSlotMover(e.Metrics)
 	return c
 }
 
@@ -72,9 +73,9 @@ func (c *Service) Start() {
 	c.stopped = nil
 	c.mu.Unlock()
 	c.reconcile()
-	c.Every(shardsInterval, func(context.Context) { c.reconcile() })
-	c.Go(c.runSlotMoves)
-	c.Go(c.maintainBaselines)
+	c.env.Every(shardsInterval, func(context.Context) { c.reconcile() })
+	c.env.Go(c.runSlotMoves)
+	c.env.Go(c.maintainBaselines)
 }
 
 // shardsInterval is the period of the scan for new shards. A request for a new shard opens its hosts immediately.
@@ -85,7 +86,7 @@ func (c *Service) reconcile() {
 	c.mu.Lock()
 	shards := slices.Collect(maps.Keys(c.hosts)) // some may have been retired
 	c.mu.Unlock()
-	for shard := range c.Image().Shards() {
+	for shard := range c.env.Image().Shards() {
 		shards = append(shards, shard.ID)
 	}
 	slices.Sort(shards)
@@ -108,7 +109,7 @@ func (c *Service) Host(shard image.ShardID) (*group.Host, error) {
 
 // GroupHost returns the Host of a group's shard.
 func (c *Service) GroupHost(name string) (*group.Host, error) {
-	found, err := c.holder(c.Image().Slot(name), name)
+	found, err := c.holder(c.env.Image().Slot(name), name)
 	if err != nil {
 		return nil, fmt.Errorf("group %.100q: %w", name, err)
 	}
@@ -126,7 +127,7 @@ func (c *Service) holder(shard image.ShardID, name string) (*shardHosts, error) 
 }
 
 func (c *Service) find(shard image.ShardID) (*shardHosts, error) {
-	store, ok := c.Store(shard)
+	store, ok := c.env.Store(shard)
 	if !ok {
 		return nil, group.ErrNotCoordinator
 	}
@@ -145,9 +146,9 @@ func (c *Service) find(shard image.ShardID) (*shardHosts, error) {
 		nodes = c.clients(shard)
 	}
 	host, err := group.Open(group.Config{
-		Storage: groupStorage{c.Node, shard, slotStorage{store, slots}}, Nodes: nodes, Options: c.Options().Groups,
-		Topic: c.TopicName, Topics: c.Topics, Setting: c.groupSetting, Holds: slots.Holds, Now: c.Now,
-		Logger: c.Log.With("shard", shard), Metrics: c.Metrics,
+		Storage: groupStorage{c.env.Node, shard, slotStorage{store, slots}}, Nodes: nodes,
+		Options: c.env.Options().Groups, Topic: c.TopicName, Topics: c.Topics, Setting: c.groupSetting,
+		Holds: slots.Holds, Now: c.env.Now, Logger: c.env.Log.With("shard", shard), Metrics: c.env.Metrics,
 	})
 	var transactions *txn.Host
 	if err == nil {
@@ -157,9 +158,9 @@ func (c *Service) find(shard image.ShardID) (*shardHosts, error) {
 	if err == nil {
 		found = &shardHosts{host, transactions, store, slots, make(chan struct{})}
 		c.hosts[shard] = found
-		c.Go(func(context.Context) { c.replaceAfterSlotChange(shard, found) })
+		c.env.Go(func(context.Context) { c.replaceAfterSlotChange(shard, found) })
 		if previous != nil {
-			c.Go(func(context.Context) { previous.close() }) // the caller may be one of its tasks
+			c.env.Go(func(context.Context) { previous.close() }) // the caller may be one of its tasks
 		}
 	}
 	c.mu.Unlock()
@@ -176,8 +177,8 @@ func (c *Service) replaceAfterSlotChange(shard image.ShardID, h *shardHosts) {
 
 func (c *Service) openTransactions(shard image.ShardID, store slotStorage) (*txn.Host, error) {
 	return txn.Open(txn.Config{
-		Storage: transactionStorage{store}, Options: c.Options().KafkaTransactions, NewProducerID: c.NewProducerID,
-		SendMarkers: c.sendMarkers, Now: c.Now, Logger: c.Log.With("shard", shard), Metrics: c.Metrics,
+		Storage: transactionStorage{store}, Options: c.env.Options().KafkaTransactions, NewProducerID: c.NewProducerID,
+		SendMarkers: c.sendMarkers, Now: c.env.Now, Logger: c.env.Log.With("shard", shard), Metrics: c.env.Metrics,
 	})
 }
 
@@ -201,7 +202,7 @@ func (c *Service) drop(shard image.ShardID) {
 
 // TopicName returns a topic's Kafka name, or its RocketMQ name if it has no Kafka name.
 func (c *Service) TopicName(id message.TopicID) (string, bool) {
-	res := route.ResolveID(c.Image(), image.UUID(id))
+	res := route.ResolveID(c.env.Image(), image.UUID(id))
 	if res.Topic == nil {
 		return "", false
 	}
@@ -230,7 +231,7 @@ func hostsOf[H any](c *Service, pick func(*shardHosts) H) (hosts []H) {
 
 // Reconfigure applies the current options to every running host. Hosts that start later read them anyway.
 func (c *Service) Reconfigure() {
-	o := c.Options()
+	o := c.env.Options()
 	for _, h := range c.GroupHosts() {
 		h.Configure(o.Groups)
 	}
@@ -252,11 +253,11 @@ func (c *Service) Stop() {
 }
 
 // Topics returns the topics that group members may subscribe to.
-func (c *Service) Topics() group.Topics { return c.subscribable.at(c.Image()) }
+func (c *Service) Topics() group.Topics { return c.subscribable.at(c.env.Image()) }
 
 // groupSetting returns a group's config override, or "" if it has none.
 func (c *Service) groupSetting(name, config string) string {
-	return route.GroupConfigs(c.Image(), name)[config]
+	return route.GroupConfigs(c.env.Image(), name)[config]
 }
 
 // Groups lists the groups that this node coordinates.

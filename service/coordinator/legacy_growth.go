@@ -19,14 +19,14 @@ import (
 
 // followLegacyGrowth does so until the cluster supports baselines. It returns false if ctx is done first.
 func (c *Service) followLegacyGrowth(ctx context.Context) bool {
-	for img := c.Image(); !controller.Baselines(img); {
+	for img := c.env.Image(); !controller.Baselines(img); {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-c.Changed(img.Version()):
+		case <-c.env.Changed(img.Version()):
 		}
 		before := img
-		img = c.Image()
+		img = c.env.Image()
 		added := addedQueues(before, img)
 		if len(added) == 0 {
 			continue
@@ -34,7 +34,8 @@ func (c *Service) followLegacyGrowth(ctx context.Context) bool {
 		for _, host := range c.GroupHosts() {
 			err := commitAdded(ctx, img, host, added)
 			if err != nil && !errors.Is(err, group.ErrNotCoordinator) && ctx.Err() == nil {
-				c.Log.Warn("cannot store start offsets in added partitions; groups use their start policy", "err", err)
+				c.env.Log.Warn("cannot store start offsets in added partitions; groups use their start policy",
+					"err", err)
 			}
 		}
 	}

@@ -40,7 +40,7 @@ func (c *Service) RequestLocks(ctx context.Context, name string, r *group.LockRe
 	request := &lockRequest{Group: name, Read: r.Read, Locks: r.Encode()}
 	for {
 		short, cancel := context.WithTimeout(ctx, lockTimeout)
-		response, err := c.lockCalls.Call(short, c.Image().Slot(name), request)
+		response, err := c.lockCalls.Call(short, c.env.Image().Slot(name), request)
 		cancel()
 		switch {
 		case err == nil && response.Rejected != "":

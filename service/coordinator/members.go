@@ -43,8 +43,8 @@ type claimResponse struct {
 // Claim returns an error if members of another kind consume the topic; see group.Claim. It allows the read if the
 // coordinator is unavailable.
 func (c *Service) Claim(ctx context.Context, claim group.Claim) error {
-	img := c.Image()
-	now := c.Now()
+	img := c.env.Image()
+	now := c.env.Now()
 	m := &c.members
 	if !controller.MemberLookups(img) {
 		return nil
@@ -64,7 +64,7 @@ func (c *Service) Claim(ctx context.Context, claim group.Claim) error {
 	if err == nil && response.Rejected != "" {
 		rejection = fault.New(fault.Forbidden, "%s", response.Rejected)
 		if skipped, ok := m.rejections.Allow(now); ok {
-			c.Log.Warn("consumer rejected", "client_id", fault.Clip(claim.Client), "err", rejection, "suppressed",
+			c.env.Log.Warn("consumer rejected", "client_id", fault.Clip(claim.Client), "err", rejection, "suppressed",
 				skipped)
 		}
 	}
@@ -102,7 +102,7 @@ func (c *Service) Memberships(
 	defer cancel()
 	var mu sync.Mutex // guards the results
 	var calls sync.WaitGroup
-	img := c.Image()
+	img := c.env.Image()
 	request := &membershipRequest{clientID, clientHost, img.SlotEpochs()}
 	for shard := range img.Shards() {
 		if img.SlotsOn(shard.ID) == 0 {
@@ -130,7 +130,7 @@ func (c *Service) serveMemberships(
 	}
 	found, err := host.Memberships(r.ClientID, r.ClientHost)
 	// The members of a moving slot are known to neither shard, and must not be taken for absent.
-	img := c.Image()
+	img := c.env.Image()
 	for s := range img.Slots() {
 		if img.SlotEpochs() != r.Slots || s.Phase != image.SlotStable && s.Involves(from.Shard) {
 			return nil, rocketcore.ErrSlotMoved

@@ -22,7 +22,7 @@ func (c *Service) NewProducerID(ctx context.Context) (int64, error) {
 	p := &c.producerIDs
 	for {
 		p.mu.Lock()
-		if p.left > 0 && p.next >= c.Image().LowestProducerID() {
+		if p.left > 0 && p.next >= c.env.Image().LowestProducerID() {
 			id := p.next
 			p.next++
 			p.left--
@@ -42,7 +42,7 @@ func (c *Service) NewProducerID(ctx context.Context) (int64, error) {
 		p.filling = filling
 		p.mu.Unlock()
 
-		first, count, err := c.AllocateProducerIDs(ctx)
+		first, count, err := c.env.AllocateProducerIDs(ctx)
 		p.mu.Lock()
 		if err == nil {
 			p.next, p.left = first, count

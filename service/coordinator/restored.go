@@ -33,8 +33,8 @@ func (c *Service) SettleTransactions(ctx context.Context) (ended int, err error)
 	committed := map[txn.Producer]bool{}
 	ongoing := map[string]txn.RecordSummary{}
 	var open []restoredTransaction
-	for shard := range c.Image().Shards() {
-		store, here := c.Store(shard.ID)
+	for shard := range c.env.Image().Shards() {
+		store, here := c.env.Store(shard.ID)
 		if !here {
 			continue
 		}
@@ -79,7 +79,7 @@ func (c *Service) openIn(
 	open []restoredTransaction, shard image.ShardID, store *rocketcore.Store,
 ) ([]restoredTransaction, error) {
 	var queues []message.Queue
-	for t := range c.Image().Topics() {
+	for t := range c.env.Image().Topics() {
 		queues = append(queues, route.QueuesOn(t, shard)...)
 	}
 	for q, producers := range store.Producers(queues) {
@@ -91,7 +91,7 @@ func (c *Service) openIn(
 			}
 		}
 	}
-	storage := groupStorage{c.Node, shard, currentSlots(store)}
+	storage := groupStorage{c.env.Node, shard, currentSlots(store)}
 	err := storage.Pending(func(name string, producerID int64, record []byte) error {
 		epoch, coordinatorEpoch, err := group.PendingEpochs(record)
 		open = append(open,
@@ -106,8 +106,8 @@ func (c *Service) abortRestored(ctx context.Context, id string, timeout time.Dur
 	return retryTransient(ctx, func() error {
 		host, err := c.TransactionHost(id)
 		if err == nil {
-			_, err = host.Init(ctx,
-				&txn.Init{ID: id, Timeout: min(timeout, c.Options().KafkaTransactions.MaxTimeout), Had: txn.NoProducer})
+			limit := c.env.Options().KafkaTransactions.MaxTimeout
+			_, err = host.Init(ctx, &txn.Init{ID: id, Timeout: min(timeout, limit), Had: txn.NoProducer})
 		}
 		return err
 	})

@@ -48,19 +48,19 @@ type slotRequest struct{ rocketcore.SlotChange }
 func (r *slotRequest) Bodies() []*[]byte { return []*[]byte{&r.State} }
 
 func (c *Service) initSlotMover(m *metrics.Registry) {
-	c.mover.calls = rpc.Provide(c.Calls, "coordinator slots", c.serveSlotChange).Bulk()
+	c.mover.calls = rpc.Provide(c.env.Calls, "coordinator slots", c.serveSlotChange).Bulk()
 	moves := m.Counters("duolog_coordinator_slot_moves_total",
 		"Coordinator slots that this node has moved out of its shards, or whose move it has cancelled.", "result")
 	moves.With("moved")
 	moves.With("cancelled")
 	c.mover.ended = func(result string, slots int) { moves.With(result).Add(float64(slots)) }
 	m.GaugeFunc("duolog_coordinator_slots_moving", "Coordinator slots of the cluster whose move is not finished.",
-		func() float64 { return float64(c.Image().MovingSlots()) })
+		func() float64 { return float64(c.env.Image().MovingSlots()) })
 	m.GaugeFunc("duolog_coordinator_slots", "Coordinator slots in the shards that this node leads.",
 		func() (n float64) {
-			img := c.Image()
+			img := c.env.Image()
 			for slot := range img.Slots() {
-				if s, ok := img.Shard(slot.Shard); ok && s.Leader == c.ID() {
+				if s, ok := img.Shard(slot.Shard); ok && s.Leader == c.env.ID() {
 					n++
 				}
 			}
@@ -85,7 +85,7 @@ func (c *Service) runSlotMoves(ctx context.Context) {
 	var phases sync.WaitGroup
 	defer phases.Wait()
 	for ctx.Err() == nil {
-		img := c.Image()
+		img := c.env.Image()
 		var retry <-chan time.Time
 		if img.MovingSlots() > 0 {
 			retry = time.After(slotRetryInterval)
@@ -93,7 +93,7 @@ func (c *Service) runSlotMoves(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-c.Changed(img.Version()):
+		case <-c.env.Changed(img.Version()):
 		case <-retry:
 		}
 	}
@@ -101,7 +101,7 @@ func (c *Service) runSlotMoves(ctx context.Context) {
 
 func (c *Service) startSlotPhases(ctx context.Context, img *image.Image, phases *sync.WaitGroup) {
 	for batch, slots := range slotBatches(img) {
-		store, ok := c.Store(batch.shard)
+		store, ok := c.env.Store(batch.shard)
 		if !ok {
 			continue
 		}
@@ -138,9 +138,9 @@ func (m *slotMove) run(ctx context.Context) {
 		errors.Is(err, rocketcore.ErrSlotMoved) {
 		return // a stale phase was completed by another attempt
 	}
-	if skipped, ok := m.mover.failures.Allow(m.Now()); ok {
-		m.Log.Warn("coordinator slot move interrupted; retrying", "shard", m.shard, "peer", m.peer, "phase", m.phase,
-			"err", err, "suppressed", skipped)
+	if skipped, ok := m.mover.failures.Allow(m.env.Now()); ok {
+		m.env.Log.Warn("coordinator slot move interrupted; retrying", "shard", m.shard, "peer", m.peer,
+			"phase", m.phase, "err", err, "suppressed", skipped)
 	}
 }
 
@@ -149,7 +149,7 @@ func (m *slotMove) copy(ctx context.Context) error {
 	if err := m.step(ctx, "prepare", m.atPeer(m.change(rocketcore.CloseSlots))); err != nil {
 		return m.cancel(ctx, err)
 	}
-	began, bytes := m.Now(), 0
+	began, bytes := m.env.Now(), 0
 	var imports []*rocketcore.SlotChange
 	if err := m.step(ctx, "seal", func(ctx context.Context) (err error) {
 		imports, err = m.store.SealSlots(ctx, m.count, m.slots)
@@ -167,8 +167,8 @@ func (m *slotMove) copy(ctx context.Context) error {
 		return err
 	}
 	m.mover.ended("moved", len(m.slots))
-	m.Log.Info("coordinator slots moved", "from", m.shard, "to", m.peer, "slots", len(m.slots), "bytes", bytes,
-		"duration", m.Now().Sub(began).Round(time.Millisecond))
+	m.env.Log.Info("coordinator slots moved", "from", m.shard, "to", m.peer, "slots", len(m.slots), "bytes", bytes,
+		"duration", m.env.Now().Sub(began).Round(time.Millisecond))
 	return nil
 }
 
@@ -177,7 +177,8 @@ func (m *slotMove) cancel(ctx context.Context, cause error) error {
 		return err
 	}
 	m.mover.ended("cancelled", len(m.slots))
-	m.Log.Warn("coordinator slot move cancelled", "from", m.shard, "to", m.peer, "slots", len(m.slots), "err", cause)
+	m.env.Log.Warn("coordinator slot move cancelled", "from", m.shard, "to", m.peer, "slots", len(m.slots),
+		"err", cause)
 	return nil
 }
 
@@ -223,13 +224,13 @@ func (m *slotMove) advance(step controller.SlotStep) func(context.Context) error
 		cmd.Slots = append(cmd.Slots, controller.SlotEpoch(s))
 	}
 	return func(ctx context.Context) error {
-		_, err := m.Propose(ctx, cmd)
+		_, err := m.env.Propose(ctx, cmd)
 		return err
 	}
 }
 
 func (c *Service) serveSlotChange(ctx context.Context, from rpc.Origin, r *slotRequest) (struct{}, error) {
-	store, ok := c.Store(from.Shard)
+	store, ok := c.env.Store(from.Shard)
 	if !ok {
 		return struct{}{}, rocketcore.ErrNotLeader
 	}

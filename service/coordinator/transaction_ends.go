@@ -20,7 +20,7 @@ func (c *Service) sendMarkers(ctx context.Context, coordinatorEpoch int32, e *tx
 	shards, gone := c.shardsOf(e.Members)
 	if gone {
 		// A newly started coordinator may not know the newest topics yet.
-		if err := c.Barrier(ctx); err != nil {
+		if err := c.env.Barrier(ctx); err != nil {
 			return e.Members, err
 		}
 		shards, _ = c.shardsOf(e.Members)
@@ -52,7 +52,7 @@ func (c *Service) sendMarkers(ctx context.Context, coordinatorEpoch int32, e *tx
 // shardsOf groups members by shard, queues before groups. gone reports that some queues belong to unknown topics; those
 // cannot be read and need no marker.
 func (c *Service) shardsOf(members []txn.Member) (shards map[image.ShardID][]txn.Member, gone bool) {
-	img := c.Image()
+	img := c.env.Image()
 	shards = map[image.ShardID][]txn.Member{}
 	for _, m := range members {
 		id := image.NoShard

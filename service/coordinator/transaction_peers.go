@@ -76,7 +76,7 @@ func (m *transactionRequest) members() (out []txn.Member, err error) {
 
 // callShard sends a request to a shard's leader, which may be this node.
 func (c *Service) callShard(ctx context.Context, id image.ShardID, m *transactionRequest) (transactionResponse, error) {
-	m.Metadata = c.Image().Version()
+	m.Metadata = c.env.Image().Version()
 	resp, err := c.transactionCalls.Call(ctx, id, m)
 	if err != nil {
 		err = unavailable.errorf("%v", err)
@@ -101,12 +101,12 @@ func (c *Service) serveTransactionRequest(
 func (c *Service) awaitMetadata(ctx context.Context, version uint64) error {
 	defer worktime.Pause(ctx).Resume()
 	for {
-		known := c.Image().Version()
+		known := c.env.Image().Version()
 		if known >= version {
 			return nil
 		}
 		select {
-		case <-c.Changed(known):
+		case <-c.env.Changed(known):
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -15,7 +15,7 @@ import (
 // TransactionHost returns a transactional id's host. The host exists if this node has a replica of the id's shard;
 // the host itself checks leadership.
 func (c *Service) TransactionHost(id string) (*txn.Host, error) {
-	found, err := c.holder(c.Image().Slot(id), id)
+	found, err := c.holder(c.env.Image().Slot(id), id)
 	if err != nil {
 		return nil, fmt.Errorf("transactional id %.100q: %w", id, txn.ErrNotCoordinator)
 	}
@@ -40,7 +40,7 @@ func Members(queues []message.Queue) []txn.Member {
 func (c *Service) VerifyQueues(
 	ctx context.Context, id string, p txn.Producer, queues []message.Queue, add bool, store *rocketcore.Store,
 ) (term uint64, errs []error) {
-	found, err := c.holder(c.Image().Slot(id), id)
+	found, err := c.holder(c.env.Image().Slot(id), id)
 	if !add || err != nil || found.store != store {
 		_, errs := c.Verify(ctx, id, p, Members(queues), add)
 		return 0, errs
@@ -59,7 +59,7 @@ func (c *Service) VerifyQueues(
 func (c *Service) Verify(
 	ctx context.Context, id string, p txn.Producer, requested []txn.Member, add bool,
 ) (int32, []error) {
-	shard := c.Image().Slot(id)
+	shard := c.env.Image().Slot(id)
 	errs := make([]error, len(requested))
 	resp, err := c.callShard(ctx, shard,
 		&transactionRequest{ID: id, Producer: p, Add: add, Members: encodeMembers(requested)})

@@ -30,7 +30,7 @@ type Copy struct {
 
 // StoreCopy stores a copy for a retry or as a dead letter, and returns its queue id.
 func (d *Service) StoreCopy(ctx context.Context, m *Copy) (rocketcore.Appended, int32, error) {
-	img := d.Image()
+	img := d.env.Image()
 	c := &failure{
 		group: m.Group, endpoint: m.Caller.Endpoint, shard: m.Shard, broker: m.Shard.Name,
 		settings: route.GroupSettings(img, m.Group, m.Shard.Name),
@@ -38,13 +38,13 @@ func (d *Service) StoreCopy(ctx context.Context, m *Copy) (rocketcore.Appended, 
 	}
 	record, _, err := message.ToRecord(c.message)
 	if err == nil {
-		err = d.AuthorizeCopy(m.Caller, c.retryTopic(), &record)
+		err = d.guard.AuthorizeCopy(m.Caller, c.retryTopic(), &record)
 	}
 	if err != nil {
 		return rocketcore.Appended{}, 0, err
 	}
 	if source := delivery.NamedSource(img, c.retryTopic(), &record); source != "" {
-		c.source = d.Resolve(img, source).Canonical()
+		c.source = d.router.Resolve(img, source).Canonical()
 	}
 	if _, ok := c.message.Property(delivery.OriginMessageID); ok {
 		c.origin.id = originOf(&c.message, "")
@@ -69,7 +69,7 @@ const MaxPopHolder = 1 << (48 + 10)
 // redirectResent routes a dead letter that an operator resends to the retry topic that its group reads.
 func (d *Service) redirectResent(ctx context.Context, img *image.Image, c *failure) error {
 	name, _ := c.message.Property(delivery.RetryTopic)
-	t := d.Resolve(img, name).Topic
+	t := d.router.Resolve(img, name).Topic
 	if t == nil || c.dead || c.origin.id != "" || c.failures() > 0 {
 		return nil
 	}

@@ -37,7 +37,7 @@ func (d *Service) deadLetterTopicOf(img *image.Image, group string) (*image.Topi
 	if name == "" {
 		return nil, false
 	}
-	t := d.Resolve(img, name).Topic
+	t := d.router.Resolve(img, name).Topic
 	return t, t != nil && t.Configs[controller.TakesDeadLetters] == "true"
 }
 
@@ -70,9 +70,9 @@ func (d *Service) moveToNamed(
 	if source != kafkaName {
 		record.Headers = append(record.Headers, message.Header{Key: delivery.SourceTopic, Value: []byte(source)})
 	}
-	t, err := topics.Grow(ctx, d.Router, img, t, 1, "") // the record and its dead letter must be on the same shard
+	t, err := topics.Grow(ctx, d.router, img, t, 1, "") // the record and its dead letter must be on the same shard
 	if err == nil {
-		t, err = topics.EnsureOnShard(ctx, d.Router, t, q.Shard)
+		t, err = topics.EnsureOnShard(ctx, d.router, t, q.Shard)
 	}
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (d *Service) moveToNamed(
 	_, err = q.Store.MoveLeased(ctx, q.Group, q.Queue.Queue, s.Offset, &rocketcore.Append{
 		Queue:         message.Queue{Topic: message.TopicID(t.ID), Number: to},
 		Batch:         message.Build([]message.Record{record}, message.BuildOptions{}),
-		LogAppendTime: d.SettingsOf(t).LogAppendTime,
+		LogAppendTime: d.router.SettingsOf(t).LogAppendTime,
 	})
 	if err == nil {
 		d.dead.Inc()

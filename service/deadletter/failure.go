@@ -19,6 +19,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/delivery"
+	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/offsets"
 	"github.com/duolog/duolog/service/route"
@@ -29,7 +30,9 @@ import (
 
 // Service stores the messages that groups have failed to consume.
 type Service struct {
-	*access.Guard
+	env                     *env.Env
+	router                  *route.Router
+	guard                   *access.Guard
 	offsets                 *offsets.Service
 	meter                   *traffic.Meter
 	retries, dead, repeated metrics.Counter
@@ -40,19 +43,19 @@ type Service struct {
 }
 
 // New returns the service and starts its background work.
-func New(g *access.Guard, committed *offsets.Service, meter *traffic.Meter) *Service {
+func New(r *route.Router, guard *access.Guard, committed *offsets.Service, meter *traffic.Meter) *Service {
 	d := &Service{
-		Guard: g, offsets: committed, meter: meter,
-		retries: g.Metrics.Counter("duolog_rocketmq_retries_total",
+		env: r.Env, router: r, guard: guard, offsets: committed, meter: meter,
+		retries: r.Metrics.Counter("duolog_rocketmq_retries_total",
 			"Messages scheduled for retry after a group failed to consume them."),
-		dead: g.Metrics.Counter("duolog_rocketmq_dead_letters_total", "Messages moved to a dead-letter topic."),
-		repeated: g.Metrics.Counter("duolog_rocketmq_retries_repeated_total",
+		dead: r.Metrics.Counter("duolog_rocketmq_dead_letters_total", "Messages moved to a dead-letter topic."),
+		repeated: r.Metrics.Counter("duolog_rocketmq_retries_repeated_total",
 			"Duplicate consumption failure reports for messages already stored for retry."),
 	}
-	d.byPosition = rpc.Provide(g.Calls, "send back on shard", d.serveByPosition)
-	d.byOffset = route.ProvideOnQueue(g.Router, "send back by offset", d.serveByOffset)
-	d.leaseHolder = route.ProvideOnQueue(g.Router, "lease holder", serveLeaseHolder)
-	g.Every(g.Options().SweepInterval(), d.forgetFailures)
+	d.byPosition = rpc.Provide(r.Calls, "send back on shard", d.serveByPosition)
+	d.byOffset = route.ProvideOnQueue(r, "send back by offset", d.serveByOffset)
+	d.leaseHolder = route.ProvideOnQueue(r, "lease holder", serveLeaseHolder)
+	r.Every(r.Options().SweepInterval(), d.forgetFailures)
 	return d
 }
 
@@ -107,7 +110,7 @@ func (c *failure) retryTopic() string { return cmp.Or(c.popRetryTopic, route.Ret
 // default level.
 func (d *Service) wait(c *failure) (time.Duration, int) {
 	before := c.failures() - 1
-	next, levels := firstRetryLevel+before, d.Options().DelayLevels
+	next, levels := firstRetryLevel+before, d.env.Options().DelayLevels
 	level := int(cmp.Or(c.level, next))
 	wait := levels.Delay(level)
 	if level == int(next) {
@@ -157,11 +160,11 @@ func (d *Service) storeFailure(ctx context.Context, c *failure) (stored rocketco
 func (d *Service) prepare(ctx context.Context, c *failure) (a rocketcore.Append, at route.Queue, err error) {
 	name, queues := c.retryTopic(), c.settings.RetryQueues
 	if c.dead {
-		name, queues = controller.DeadLetterTopicOf(d.Image(), c.group), 1
+		name, queues = controller.DeadLetterTopicOf(d.env.Image(), c.group), 1
 	}
-	topic, err := topics.EnsureInternal(ctx, d.Router, name, queues)
+	topic, err := topics.EnsureInternal(ctx, d.router, name, queues)
 	if err == nil {
-		topic, err = topics.EnsureOnShard(ctx, d.Router, topic, c.shard)
+		topic, err = topics.EnsureOnShard(ctx, d.router, topic, c.shard)
 	}
 	if err != nil {
 		return a, at, err
@@ -173,14 +176,14 @@ func (d *Service) prepare(ctx context.Context, c *failure) (a rocketcore.Append,
 	if n == 0 {
 		return a, at, fault.New(fault.Unavailable, "topic %q has no queues on broker %q", name, c.shard.Name)
 	}
-	img := d.Image()
+	img := d.env.Image()
 	q := message.Queue{Topic: message.TopicID(topic.ID), Number: topic.OnShard(c.shard.ID)[rand.IntN(n)]}
-	if at, err = d.QueueByID(img, q); err != nil {
+	if at, err = d.router.QueueByID(img, q); err != nil {
 		return a, at, err
 	}
 	if _, err := at.Store.Bounds(q); errors.Is(err, rocketcore.ErrUnknownQueue) {
 		// Another request is creating the topic: it is in the metadata, but its queues are not open yet.
-		if err := topics.AwaitQueues(ctx, d.Router, topic); err != nil {
+		if err := topics.AwaitQueues(ctx, d.router, topic); err != nil {
 			return a, at, err
 		}
 	}
@@ -194,7 +197,7 @@ func (d *Service) prepare(ctx context.Context, c *failure) (a rocketcore.Append,
 		Queue: at.Queue, Batch: message.Build([]message.Record{record}, message.BuildOptions{}),
 		Attributes: message.EncodeAttributes([]message.Attributes{attributes}),
 		TagHash:    message.TagHash(c.message.Tag()), HasTagHash: true,
-		LogAppendTime: d.SettingsOf(topic).LogAppendTime,
+		LogAppendTime: d.router.SettingsOf(topic).LogAppendTime,
 		Due:           due,
 	}, at, err
 }
@@ -260,7 +263,7 @@ func (d *Service) countFailure(c *failure, duplicate bool) {
 	}
 	topic := image.UUID(c.origin.queue.Topic)
 	name, _ := c.message.Property(delivery.RetryTopic)
-	if first := d.Resolve(d.Image(), name).Topic; first != nil {
+	if first := d.router.Resolve(d.env.Image(), name).Topic; first != nil {
 		topic = first.ID
 	}
 	d.meter.CountSentBack(c.shard.ID, topic, c.group)

@@ -23,7 +23,7 @@ func (d *Service) Move(ctx context.Context, q *Source, exhausted []rocketcore.Ex
 	for i := range exhausted {
 		if err := d.moveOne(ctx, q, &exhausted[i]); err != nil && !errors.Is(err, rocketcore.ErrNotLeased) &&
 			ctx.Err() == nil && !d.isRemoved(ctx, q, exhausted[i].Offset) {
-			d.Log.Warn("failed to store dead letter; retrying", "group", q.Group, "topic", q.Called.Name,
+			d.env.Log.Warn("failed to store dead letter; retrying", "group", q.Group, "topic", q.Called.Name,
 				"queue", q.LocalID(), "offset", exhausted[i].Offset, "reason", err)
 		}
 	}
@@ -31,7 +31,7 @@ func (d *Service) Move(ctx context.Context, q *Source, exhausted []rocketcore.Ex
 
 // isRemoved reports whether compaction or retention has removed a record. The next acquisition drops its lease.
 func (d *Service) isRemoved(ctx context.Context, q *Source, at message.Offset) bool {
-	_, _, err := recordAt(ctx, d.Image(), q, at)
+	_, _, err := recordAt(ctx, d.env.Image(), q, at)
 	return errors.Is(err, rocketcore.ErrNotFound) || errors.Is(err, rocketcore.ErrOffsetOutOfRange)
 }
 
@@ -41,7 +41,7 @@ func (d *Service) moveOne(ctx context.Context, q *Source, s *rocketcore.Exhauste
 	if _, open := q.Store.DeliveryCount(q.Group, q.Queue.Queue, s.Offset); !open {
 		return nil // another request has moved it
 	}
-	img := d.Image()
+	img := d.env.Image()
 	if named, ok := d.deadLetterTopicOf(img, q.Group); ok {
 		return d.moveToNamed(ctx, img, named, q, s)
 	}

@@ -53,10 +53,10 @@ type match struct {
 }
 
 func (d *Service) sendBackMoved(ctx context.Context, b SendBack, home *image.Shard) error {
-	img := d.Image()
+	img := d.env.Image()
 	b.Broker = home.Name
 	if b.Offset != nil {
-		at, err := d.Lookup(img, &b.QueueRef)
+		at, err := d.router.Lookup(img, &b.QueueRef)
 		if err == nil {
 			_, err = d.byOffset.Call(ctx, at.Queue, b)
 		}
@@ -72,7 +72,7 @@ func (d *Service) sendBackMoved(ctx context.Context, b SendBack, home *image.Sha
 				continue
 			}
 			holders[s.ID] = true
-			m, err := route.CallLeader(ctx, d.Router, d.byPosition, s, &shardSendBack{b, s.ID, true})
+			m, err := route.CallLeader(ctx, d.router, d.byPosition, s, &shardSendBack{b, s.ID, true})
 			if m.Found && m.Failures > most {
 				matching, most = slices.Insert(matching, 0, s), m.Failures
 			} else if m.Found {
@@ -89,7 +89,7 @@ func (d *Service) sendBackMoved(ctx context.Context, b SendBack, home *image.Sha
 			"must have its id (originMsgId)", b.Position)
 	case len(matching) > 0:
 		s := matching[0]
-		m, err := route.CallLeader(ctx, d.Router, d.byPosition, s, &shardSendBack{b, s.ID, false})
+		m, err := route.CallLeader(ctx, d.router, d.byPosition, s, &shardSendBack{b, s.ID, false})
 		if m.Found || err != nil {
 			return err
 		}
@@ -100,12 +100,12 @@ func (d *Service) sendBackMoved(ctx context.Context, b SendBack, home *image.Sha
 
 // serveByPosition reports whether a shard has the failed message and, unless it is a probe, stores the copy.
 func (d *Service) serveByPosition(ctx context.Context, _ rpc.Origin, b *shardSendBack) (match, error) {
-	img := d.Image()
+	img := d.env.Image()
 	shard, ok := img.Shard(b.Shard)
 	if !ok {
 		return match{}, nil
 	}
-	store, err := d.StoreOf(img, shard)
+	store, err := d.router.StoreOf(img, shard)
 	if err != nil {
 		return match{}, err
 	}
@@ -116,7 +116,7 @@ func (d *Service) serveByPosition(ctx context.Context, _ rpc.Origin, b *shardSen
 	if err != nil {
 		return match{}, err
 	}
-	b.Topic = d.Resolve(img, b.Topic.Name)
+	b.Topic = d.router.Resolve(img, b.Topic.Name)
 	m, err := matchRecord(img, b, store, &found, ordinal)
 	if !m.Found || b.Probe {
 		return m, err
@@ -177,6 +177,6 @@ func (d *Service) serveByOffset(ctx context.Context, at *route.Queue, b SendBack
 		return struct{}{}, notSent(b.Position, rocketcore.ErrNotFound)
 	}
 	found := &got.Batches[0]
-	b.Topic = d.Resolve(d.Image(), b.Topic.Name)
+	b.Topic = d.router.Resolve(d.env.Image(), b.Topic.Name)
 	return struct{}{}, d.sendBackFound(ctx, &b, at.Shard, at.Store, found, int(*b.Offset-found.BaseOffset))
 }

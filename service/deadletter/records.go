@@ -105,11 +105,11 @@ const (
 // forgetFailures deletes the records of failures that cannot be reported again, because their groups have consumed past
 // the failed messages.
 func (d *Service) forgetFailures(ctx context.Context) {
-	ctx, cancel := d.WithMetadataWait(ctx)
+	ctx, cancel := d.env.WithMetadataWait(ctx)
 	defer cancel()
-	for s, store := range d.LedShards(d.Image()) {
+	for s, store := range d.router.LedShards(d.env.Image()) {
 		if err := d.forgetFailuresOf(ctx, store); err != nil && ctx.Err() == nil {
-			d.Log.Warn("failed to delete expired retry records; retrying", "broker", s.Name, "reason", err)
+			d.env.Log.Warn("failed to delete expired retry records; retrying", "broker", s.Name, "reason", err)
 		}
 	}
 }
@@ -153,11 +153,11 @@ func (d *Service) failureExpired(group string, record []byte, now int64) bool {
 	case err != nil || age > oldestFailure:
 		return true
 	case !ok || !failed.known:
-		return age > unknownOffsetFactor*d.Options().FailureMemory
-	case age <= d.Options().FailureMemory:
+		return age > unknownOffsetFactor*d.env.Options().FailureMemory
+	case age <= d.env.Options().FailureMemory:
 		return false
 	}
-	store, err := d.CoordinatorStore(group)
+	store, err := d.router.CoordinatorStore(group)
 	if err != nil {
 		return false
 	}

@@ -35,11 +35,11 @@ type SendBack struct {
 // SendBack stores a copy of a message for the group that has failed to consume it: in its retry topic, or in its
 // dead-letter topic after the last retry (AbstractSendMessageProcessor.consumerSendMsgBack).
 func (d *Service) SendBack(ctx context.Context, b *SendBack) error {
-	img := d.Image()
-	if err := d.RequireGroup(img, b.Group); err != nil {
+	img := d.env.Image()
+	if err := d.router.RequireGroup(img, b.Group); err != nil {
 		return err
 	}
-	shard, err := d.Shard(img, b.Caller.Endpoint, b.Broker)
+	shard, err := d.router.Shard(img, b.Caller.Endpoint, b.Broker)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (d *Service) SendBack(ctx context.Context, b *SendBack) error {
 	if mayHaveMoved(img, b) {
 		return d.sendBackMoved(ctx, *b, shard)
 	}
-	store, err := d.StoreOf(img, shard)
+	store, err := d.router.StoreOf(img, shard)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (d *Service) SendBack(ctx context.Context, b *SendBack) error {
 func (d *Service) sendBackFound(
 	ctx context.Context, b *SendBack, shard *image.Shard, store *rocketcore.Store, found *rocketcore.Found, ordinal int,
 ) error {
-	img := d.Image()
+	img := d.env.Image()
 	c := &failure{
 		group: b.Group, endpoint: b.Caller.Endpoint, shard: shard, broker: shard.Name, level: b.Level,
 		limit: b.MaxReconsumeTimes,
@@ -72,10 +72,10 @@ func (d *Service) sendBackFound(
 	var copies *access.Copies
 	// The position can be in any topic, and the group receives a copy.
 	if at, ok := route.Locate(img, found.Queue); ok {
-		if err := d.AuthorizeFound(&b.Caller, image.Read, at.Topic.Name); err != nil {
+		if err := d.guard.AuthorizeFound(&b.Caller, image.Read, at.Topic.Name); err != nil {
 			return err
 		}
-		copies = d.Copies(&b.Caller, at.Topic)
+		copies = d.guard.Copies(&b.Caller, at.Topic)
 		c.broker = at.Home().Name
 	}
 	c.settings = route.GroupSettings(img, b.Group, c.broker)
@@ -121,7 +121,7 @@ func (d *Service) copyFailed(
 		})
 	}
 	c.message.ReconsumeTimes++
-	id := rocketfmt.OffsetMessageID(d.ShardHost(img, c.endpoint, c.shard), position)
+	id := rocketfmt.OffsetMessageID(d.router.ShardHost(img, c.endpoint, c.shard), position)
 	c.origin = origin{
 		id: originOf(&c.message, id), known: true, position: at, queue: found.Queue,
 		offset: found.BaseOffset + message.Offset(records[i].OffsetDelta),

@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/coordinator"
+	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/offsets"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/rpc"
@@ -21,6 +22,7 @@ import (
 
 // Service computes the progress of groups.
 type Service struct {
+	env          *env.Env
 	offsets      *offsets.Service
 	coordinators *coordinator.Service
 	measure      *rpc.Method[[]Position, []*Lag]
@@ -28,10 +30,10 @@ type Service struct {
 }
 
 // New returns the service, which other nodes can call from then on.
-func New(o *offsets.Service, c *coordinator.Service) *Service {
-	s := &Service{offsets: o, coordinators: c}
-	s.measure = rpc.Provide(o.Calls, "lag", s.serveMeasure).Bulk()
-	s.members = rpc.Provide(o.Calls, "group members", s.serveMembers).Bulk()
+func New(e *env.Env, o *offsets.Service, c *coordinator.Service) *Service {
+	s := &Service{env: e, offsets: o, coordinators: c}
+	s.measure = rpc.Provide(e.Calls, "lag", s.serveMeasure).Bulk()
+	s.members = rpc.Provide(e.Calls, "group members", s.serveMembers).Bulk()
 	return s
 }
 
@@ -57,7 +59,7 @@ func Age(since, now int64) int64 {
 // Local measures the lag on this node's replica, which may be slightly behind its leader. It returns nil if the node
 // does not have the partition.
 func (s *Service) Local(ctx context.Context, p Position) *Lag {
-	store, ok := s.offsets.Store(p.Shard)
+	store, ok := s.env.Store(p.Shard)
 	if !ok {
 		return nil
 	}
@@ -135,7 +137,7 @@ func checkResponse(positions []Position, lags []*Lag, err error) ([]*Lag, error)
 }
 
 func (s *Service) serveMeasure(ctx context.Context, from rpc.Origin, positions *[]Position) ([]*Lag, error) {
-	if _, ok := s.offsets.Store(from.Shard); !ok && from.Shard != image.NoShard {
+	if _, ok := s.env.Store(from.Shard); !ok && from.Shard != image.NoShard {
 		return nil, fmt.Errorf("this node has no replica of shard %d", from.Shard)
 	}
 	lags := make([]*Lag, len(*positions))

@@ -49,7 +49,7 @@ type membersRequest struct{ Group string }
 func (s *Service) Members(ctx context.Context, name string) (Membership, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.Timeout)
 	defer cancel()
-	return s.members.Call(ctx, s.offsets.Image().Slot(name), &membersRequest{Group: name})
+	return s.members.Call(ctx, s.env.Image().Slot(name), &membersRequest{Group: name})
 }
 
 // Knows reports whether a group's coordinator has Kafka members or committed offsets for it.
@@ -60,7 +60,7 @@ func (s *Service) Knows(ctx context.Context, name string) bool {
 
 func (s *Service) serveMembers(_ context.Context, _ rpc.Origin, r *membersRequest) (Membership, error) {
 	m, err := s.localMembers(r.Group)
-	if store, ok := s.offsets.Store(s.offsets.Image().Slot(r.Group)); ok {
+	if store, ok := s.env.Store(s.env.Image().Slot(r.Group)); ok {
 		m.HasOffsets = len(store.GroupOffsets(r.Group)) > 0
 	}
 	return m, err
@@ -97,7 +97,7 @@ func (s *Service) localMembers(name string) (Membership, error) {
 			subscribe(c.Topics, group.StartAtBeginning)
 		}
 	}
-	if d.Share && startsAtLatest(s.offsets.Image(), name) {
+	if d.Share && startsAtLatest(s.env.Image(), name) {
 		subscribe(host.MemberTopics(name), group.StartAtEnd)
 	} else {
 		subscribe(host.MemberTopics(name), group.StartAtBeginning) // consumers do not report their reset policy
@@ -118,7 +118,7 @@ func startsAtLatest(img *image.Image, shareGroup string) bool {
 // partition of the topics in which the group has committed offsets or to which its members subscribe, so a consumer
 // that fails on its first record also has lag.
 func (s *Service) Coordinated(img *image.Image, name string) []Position {
-	store, ok := s.offsets.Store(img.Slot(name))
+	store, ok := s.env.Store(img.Slot(name))
 	if !ok {
 		return nil
 	}
@@ -145,7 +145,7 @@ func (s *Service) Positions(ctx context.Context, name string) ([]Position, error
 	}
 	// On error, the coordinator is changing or runs an earlier release, and the offsets alone count.
 	m, _ := s.Members(ctx, name)
-	return positionsOf(s.offsets.Image(), name, committed, m), nil
+	return positionsOf(s.env.Image(), name, committed, m), nil
 }
 
 func positionsOf(img *image.Image, name string, committed []rocketcore.CommittedOffset, m Membership) []Position {

@@ -19,13 +19,15 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/deadletter"
+	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/offsets"
 	"github.com/duolog/duolog/service/route"
 )
 
 // Manager leases records to the members of groups, in the queues that this node leads.
 type Manager struct {
-	*route.Router
+	env     *env.Env
+	router  *route.Router
 	offsets *offsets.Service
 	dead    *deadletter.Service
 
@@ -34,9 +36,9 @@ type Manager struct {
 }
 
 // New returns a manager and starts its background work.
-func New(committed *offsets.Service, dead *deadletter.Service) *Manager {
-	m := &Manager{Router: committed.Router, offsets: committed, dead: dead, groups: map[progressKey]*progress{}}
-	m.Every(m.Options().SweepInterval(), m.sweepLeases)
+func New(r *route.Router, committed *offsets.Service, dead *deadletter.Service) *Manager {
+	m := &Manager{env: r.Env, router: r, offsets: committed, dead: dead, groups: map[progressKey]*progress{}}
+	m.env.Every(m.env.Options().SweepInterval(), m.sweepLeases)
 	return m
 }
 

@@ -101,7 +101,7 @@ func (m *Manager) SetStartOffsets(ctx context.Context, sources []*Source, first 
 func (m *Manager) startPart(
 	ctx context.Context, k progressKey, sources []*Source, first func(*Source) (int64, error),
 ) error {
-	now := m.Now()
+	now := m.env.Now()
 	g := m.group(k, now)
 	if err := g.enter(ctx); err != nil {
 		return err
@@ -222,15 +222,15 @@ func idleSince(s *rocketcore.Store, leases *rocketcore.LeaseProgress) time.Durat
 // committed offset makes redundant: that of groups that have since pulled past it, and of groups that have acknowledged
 // everything and not popped for a day.
 func (m *Manager) sweepLeases(ctx context.Context) {
-	m.forget(m.Now())
-	ctx, cancel := m.WithMetadataWait(ctx)
+	m.forget(m.env.Now())
+	ctx, cancel := m.env.WithMetadataWait(ctx)
 	defer cancel()
 	committed := map[string]map[message.Queue]*offsets.Offset{}
-	for s, store := range m.LedShards(m.Image()) {
+	for s, store := range m.router.LedShards(m.env.Image()) {
 		for _, leases := range store.ListLeaseProgress("") {
 			at := route.Queue{Store: store, Shard: s, Queue: leases.Queue}
 			if err := m.sweepQueue(ctx, &at, &leases, committed); err != nil {
-				m.Log.Warn("failed to reconcile leases with committed offsets; retrying", "group", leases.Group,
+				m.env.Log.Warn("failed to reconcile leases with committed offsets; retrying", "group", leases.Group,
 					"reason", err)
 				return
 			}
@@ -263,7 +263,7 @@ func (m *Manager) sweepQueue(
 		}
 		return nil
 	}
-	g := m.group(progressKey{leases.Group, image.UUID(leases.Queue.Topic), at.Shard.ID}, m.Now())
+	g := m.group(progressKey{leases.Group, image.UUID(leases.Queue.Topic), at.Shard.ID}, m.env.Now())
 	if err := g.enter(ctx); err != nil {
 		return err
 	}

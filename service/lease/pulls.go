@@ -30,7 +30,7 @@ func (m *Manager) LeasedEnd(
 	if !ok || leases.InFlight == 0 || message.Offset(offset) >= leases.Next || broadcasting() {
 		return 0, nil
 	}
-	now := m.Now()
+	now := m.env.Now()
 	g := m.group(progressKey{group, at.Topic.ID, at.Shard.ID}, now)
 	if err := g.enter(ctx); err != nil {
 		return 0, err
@@ -88,7 +88,7 @@ func (m *Manager) CommitPulled(at *route.Queue, group string, offset int64, rewi
 	}
 	store.CommitLater(group, item)
 	if item.FromLeases {
-		m.group(progressKey{group, at.Topic.ID, at.Shard.ID}, m.Now()).pulledOn.Store(true)
+		m.group(progressKey{group, at.Topic.ID, at.Shard.ID}, m.env.Now()).pulledOn.Store(true)
 	}
 	return nil
 }

@@ -76,11 +76,11 @@ func (c *copier) report(state placement.MoveState, detail string) {
 
 // run returns when the move has switched or was cancelled, or when ctx is done.
 func (c *copier) run(ctx context.Context) {
-	log := c.Log.With("topic", c.topic, "partition", c.queue.Number, "from", c.from, "to", c.shard)
+	log := c.env.Log.With("topic", c.topic, "partition", c.queue.Number, "from", c.from, "to", c.shard)
 	log.Info("partition move started", "reason", c.reason)
 	for began := time.Now(); ctx.Err() == nil; sleep(ctx, retryDelay) {
 		err := c.resume(ctx)
-		img := c.Image()
+		img := c.env.Image()
 		switch m := moveOf(img, c.queue); {
 		case (m == nil || m.ID != c.move) && c.holds(img, c.queue):
 			c.completed.With(string(c.reason)).Inc()
@@ -174,7 +174,7 @@ func (c *copier) uninstall(ctx context.Context, state rocketcore.QueueMove) erro
 		!errors.Is(err, controller.ErrStalePlan) {
 		return err
 	}
-	if m := moveOf(c.Image(), c.queue); m == nil || m.ID != c.move {
+	if m := moveOf(c.env.Image(), c.queue); m == nil || m.ID != c.move {
 		return errors.New("the move has ended")
 	}
 	return c.store.ChangeMove(ctx, c.queue, state, c.incoming())
@@ -190,7 +190,7 @@ func (c *copier) discard(ctx context.Context) error {
 }
 
 func (c *copier) call() call {
-	return call{Queue: c.queue, Metadata: c.Image().Version(), Move: c.move, Attempt: c.attempt}
+	return call{Queue: c.queue, Metadata: c.env.Image().Version(), Move: c.move, Attempt: c.attempt}
 }
 
 // callSource calls the leader of the source shard.
@@ -210,7 +210,7 @@ func callSource[Request, Response any](
 func (c *copier) copyRecords(ctx context.Context) (*records, error) {
 	size, w := readBytes, c.writer
 	if c.attempt == 0 {
-		size = int(min(max(c.Options().MoveBytesPerSecond/8, 1), readBytes))
+		size = int(min(max(c.env.Options().MoveBytesPerSecond/8, 1), readBytes))
 	}
 	if err := c.awaitThrottle(ctx); err != nil {
 		return nil, err
@@ -271,20 +271,20 @@ func (c *copier) copyRecords(ctx context.Context) (*records, error) {
 // account charges copied bytes to the throttle, which all moves into the shard share.
 func (c *copier) account(bytes int) {
 	c.copied.Add(float64(bytes))
-	cost := time.Duration(float64(bytes) / float64(c.Options().MoveBytesPerSecond) * float64(time.Second))
+	cost := time.Duration(float64(bytes) / float64(c.env.Options().MoveBytesPerSecond) * float64(time.Second))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if earliest := time.Now().Add(-shortRound); c.nextRead.Before(earliest) { // copying takes time too
 		c.nextRead = earliest
 	}
-	c.nextRead, c.chargedAt = c.nextRead.Add(cost), c.Options().MoveBytesPerSecond
+	c.nextRead, c.chargedAt = c.nextRead.Add(cost), c.env.Options().MoveBytesPerSecond
 }
 
 // awaitThrottle waits for the throttle, except in a handover. A higher rate takes effect within a second.
 func (c *copier) awaitThrottle(ctx context.Context) error {
 	for c.attempt == 0 {
 		c.mu.Lock()
-		if c.chargedAt < c.Options().MoveBytesPerSecond {
+		if c.chargedAt < c.env.Options().MoveBytesPerSecond {
 			c.nextRead = time.Time{}
 		}
 		left := time.Until(c.nextRead)

@@ -15,7 +15,7 @@ func (c *copier) advance(
 ) (*controller.AdvanceMoveResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return controller.Propose(ctx, c.Node, &controller.AdvanceMove{
+	return controller.Propose(ctx, c.env.Node, &controller.AdvanceMove{
 		Topic: image.UUID(c.queue.Topic), Partition: c.queue.Number, Move: c.move, Step: step, Attempt: attempt,
 		Term: term,
 	})

@@ -60,11 +60,11 @@ func (s *Service) Lead(ctx context.Context, shard image.ShardID, store *rocketco
 	}()
 	for ctx.Err() == nil {
 		moved := store.MovesChanged()
-		img := s.Image()
-		changed := s.Changed(img.Version())
+		img := s.env.Image()
+		changed := s.env.Changed(img.Version())
 		again, err := l.reconcile(ctx, img)
 		if err != nil && ctx.Err() == nil {
-			s.Log.Debug("failed to advance partition moves; retrying", "shard", shard, "err", err)
+			s.env.Log.Debug("failed to advance partition moves; retrying", "shard", shard, "err", err)
 			again = retryDelay
 		}
 		var timeout <-chan time.Time
@@ -119,10 +119,10 @@ func (l *leader) holds(img *image.Image, q message.Queue) bool {
 // as the queue's state: once a move or an attempt is over, it stays over.
 func (l *leader) resolve(ctx context.Context, img *image.Image, q message.Queue, state rocketcore.QueueMove) error {
 	if t, ok := img.TopicByID(image.UUID(q.Topic)); !ok || t.MoveEpoch < max(state.Move, state.Attempt) {
-		if err := l.Barrier(ctx); err != nil {
+		if err := l.env.Barrier(ctx); err != nil {
 			return err
 		}
-		img = l.Image()
+		img = l.env.Image()
 	}
 	m, sealed := moveOf(img, q), state.Phase == rocketcore.Sealed
 	switch {
@@ -162,8 +162,8 @@ func (l *leader) watchSeal(ctx context.Context, q message.Queue, state rocketcor
 	if idle < sealTimeout {
 		return nil
 	}
-	l.Log.Warn("abandoning partition handover: the target does not respond", "queue", q, "shard", l.shard)
-	_, err := l.Propose(ctx, &controller.AdvanceMove{
+	l.env.Log.Warn("abandoning partition handover: the target does not respond", "queue", q, "shard", l.shard)
+	_, err := l.env.Propose(ctx, &controller.AdvanceMove{
 		Topic: image.UUID(q.Topic), Partition: q.Number, Move: state.Move, Attempt: state.Attempt,
 		Step: controller.AbandonHandover,
 	})
@@ -216,7 +216,7 @@ func (l *leader) expireDepartures(ctx context.Context, img *image.Image) (next t
 			// The clocks of the shard and the metadata differ, so the command may come early and is then repeated.
 			left := time.Duration(d.Time+image.RouteLifetime-l.store.Now()) * time.Millisecond
 			if left <= 0 {
-				_, err = l.Propose(ctx, &controller.ExpireDepartures{})
+				_, err = l.env.Propose(ctx, &controller.ExpireDepartures{})
 				return time.Second, err
 			}
 			next = min(cmp.Or(next, left), left)
@@ -242,12 +242,12 @@ func (l *leader) checkTombstones(ctx context.Context, img *image.Image) error {
 		tombstones := l.store.Tombstones()
 		maps.DeleteFunc(tombstones, func(q message.Queue, _ rocketcore.QueueMove) bool { return !obsolete(img, q) })
 		if len(tombstones) > 0 {
-			if err := l.Barrier(ctx); err != nil {
+			if err := l.env.Barrier(ctx); err != nil {
 				return err
 			}
 		}
 		for _, q := range slices.SortedFunc(maps.Keys(tombstones), message.Queue.Compare) {
-			if !obsolete(l.Image(), q) {
+			if !obsolete(l.env.Image(), q) {
 				continue
 			}
 			if err := l.store.ChangeMove(ctx, q, tombstones[q], rocketcore.QueueMove{}); err != nil {

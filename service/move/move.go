@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/kraft/placement"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/rpc"
 )
@@ -29,7 +30,6 @@ type Attachments interface {
 
 // Service moves partitions. It is safe for concurrent use.
 type Service struct {
-	*route.Router
 	// Attachments may be nil. It must be set before Lead is called.
 	Attachments Attachments
 	// Departed, if not nil, is called when a queue has left a shard, to wake the requests that wait for it there.
@@ -37,6 +37,8 @@ type Service struct {
 	// AfterStep, if not nil, is called after each of Steps, so that a simulation can crash the node there.
 	AfterStep func(step string)
 
+	env     *env.Env
+	router  *route.Router
 	records *rpc.Method[recordsRequest, records]
 	hidden  *rpc.Method[hiddenRequest, hiddenPage]
 	state   *rpc.Method[stateRequest, statePart]
@@ -54,7 +56,7 @@ type Service struct {
 func New(r *route.Router) *Service {
 	m := r.Metrics
 	s := &Service{
-		Router: r, leaders: map[image.ShardID]*leader{},
+		env: r.Env, router: r, leaders: map[image.ShardID]*leader{},
 		completed: m.Counters("duolog_partition_moves_total", "Partition moves that this node completed, by reason.",
 			"reason"),
 		abandoned: m.Counter("duolog_partition_move_retries_total",

@@ -67,15 +67,15 @@ type source struct {
 
 // open checks that this node leads the source of a current move, and seals the queue if the call asks for that.
 func (s *Service) open(ctx context.Context, shard image.ShardID, c *call) (source, error) {
-	if err := s.AwaitMetadata(ctx, c.Metadata); err != nil {
+	if err := s.router.AwaitMetadata(ctx, c.Metadata); err != nil {
 		return source{}, err
 	}
-	img := s.Image()
+	img := s.env.Image()
 	s.mu.Lock()
 	l := s.leaders[shard]
 	s.mu.Unlock()
 	if l == nil {
-		return source{}, fault.New(fault.NotLeader, "node %d does not lead the source shard", s.ID())
+		return source{}, fault.New(fault.NotLeader, "node %d does not lead the source shard", s.env.ID())
 	}
 	m := moveOf(img, c.Queue)
 	if m == nil || m.ID != c.Move || c.Attempt != 0 && c.Attempt != m.Attempt || !l.holds(img, c.Queue) {
@@ -126,7 +126,7 @@ func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, r *recordsR
 		return out, err
 	}
 	_, term := src.store.Log().Leader()
-	out.Node = s.ID()
+	out.Node = s.env.ID()
 	out.Term = int64(term)
 	out.Now = src.store.Now()
 	if r.Recalls != 0 {

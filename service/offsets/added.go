@@ -132,8 +132,8 @@ func (s *Service) NoteConsumer(ctx context.Context, group string, topic message.
 		return
 	}
 	key := groupTopic{group, topic}
-	partitions, missing := missingBaseline(s.Image(), store.local, group, topic)
-	if !missing || !s.noted.add(key, s.Now()) {
+	partitions, missing := missingBaseline(s.env.Image(), store.local, group, topic)
+	if !missing || !s.noted.add(key, s.env.Now()) {
 		return
 	}
 	store.CommitLater(group, rocketcore.Baseline(topic, partitions))

@@ -25,7 +25,7 @@ type boundsRequest struct {
 
 // Bounds returns the bounds of queues on any shards. It asks each shard's leader or, failing that, another replica.
 func (s *Service) Bounds(ctx context.Context, queues []message.Queue) (map[message.Queue]Bounds, error) {
-	img, byShard := s.Image(), map[image.ShardID][]message.Queue{}
+	img, byShard := s.env.Image(), map[image.ShardID][]message.Queue{}
 	for _, q := range queues {
 		at, ok := route.Locate(img, q)
 		if !ok {
@@ -51,7 +51,7 @@ func (s *Service) Bounds(ctx context.Context, queues []message.Queue) (map[messa
 }
 
 func (s *Service) serveBounds(_ context.Context, from rpc.Origin, r *boundsRequest) ([]Bounds, error) {
-	store, ok := s.Store(from.Shard)
+	store, ok := s.env.Store(from.Shard)
 	if !ok {
 		return nil, fmt.Errorf("this node has no replica of shard %d", from.Shard)
 	}

@@ -118,7 +118,7 @@ func (s *Service) flushCommits(ctx context.Context, shard image.ShardID) (moved 
 	}
 	defer release()
 	defer worktime.Pause(ctx).Resume()
-	on, ok := s.Image().Shard(shard)
+	on, ok := s.env.Image().Shard(shard)
 	if !ok {
 		return nil, nil // reroute transfers the commits
 	}
@@ -152,7 +152,7 @@ func (s *Service) sendCommits(ctx context.Context) {
 	}
 	for _, shard := range s.commits.waiting() {
 		if _, err := s.flushCommits(ctx, shard); err != nil && ctx.Err() == nil {
-			s.Log.Warn("failed to store one-way offset commits; retrying", "shard", shard, "err", err)
+			s.env.Log.Warn("failed to store one-way offset commits; retrying", "shard", shard, "err", err)
 		}
 	}
 }

@@ -130,7 +130,7 @@ func (s *Service) Reset(ctx context.Context, group string, queues map[message.Qu
 		return err
 	}
 	for q, at := range queues {
-		s.Resets.set(resetKey{group, q}, at, s.Now())
+		s.Resets.set(resetKey{group, q}, at, s.env.Now())
 	}
 	if err := store.Set(ctx, group, queues); err != nil {
 		return err

@@ -47,7 +47,7 @@ func (o Store) isRouted() bool {
 	r := &o.service.routes
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.of(o.service.Image(), o.group, o.shard.ID) == o.shard.ID
+	return r.of(o.service.env.Image(), o.group, o.shard.ID) == o.shard.ID
 }
 
 // buffer adds a commit to a shard's buffer on this node.
@@ -63,7 +63,7 @@ func (s *Service) buffer(img *image.Image, shard image.ShardID, group string, it
 
 // reroute makes the routes follow the image.
 func (s *Service) reroute(ctx context.Context) error {
-	if s.routes.epochs.Load() == s.Image().SlotEpochs() {
+	if s.routes.epochs.Load() == s.env.Image().SlotEpochs() {
 		return nil
 	}
 	release, err := s.lockFlushes(ctx)
@@ -71,13 +71,13 @@ func (s *Service) reroute(ctx context.Context) error {
 		return err
 	}
 	defer release()
-	img := s.Image()
+	img := s.env.Image()
 	for slot := range s.routes.shards { // only the holder of the flush lock changes them
 		from := s.routes.shards[slot]
 		if from == img.SlotShard(slot) {
 			continue
 		}
-		if store, ok := s.Store(from); !ok {
+		if store, ok := s.env.Store(from); !ok {
 			s.rerouteFrom(img, from, nil)
 		} else if err := store.PauseFlushes(ctx, func() { s.rerouteFrom(img, from, store) }); err != nil {
 			return err

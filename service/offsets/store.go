@@ -13,6 +13,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/rpc"
@@ -20,8 +21,10 @@ import (
 
 // Service stores the committed offsets of consumer groups.
 type Service struct {
-	*route.Router
-	Resets      Resets
+	Resets Resets
+
+	env         *env.Env
+	router      *route.Router
 	calls       *rpc.Method[offsetsMessage, offsetsMessage]
 	boundsCalls *rpc.Method[boundsRequest, []Bounds]
 	noted       recentNotes
@@ -32,11 +35,11 @@ type Service struct {
 
 // New returns the service and starts its background work.
 func New(r *route.Router) *Service {
-	s := &Service{Router: r, flushing: make(chan struct{}, 1)}
+	s := &Service{env: r.Env, router: r, flushing: make(chan struct{}, 1)}
 	s.commits.shards = map[image.ShardID]map[remoteCommit]rocketcore.CommittedOffset{}
 	s.calls = rpc.Provide(r.Calls, "offsets", s.serveOffsets)
 	s.boundsCalls = rpc.Provide(r.Calls, "queue bounds", s.serveBounds)
-	r.Every(r.Options().SweepInterval(), func(context.Context) { s.Resets.expire(s.Now()) })
+	r.Every(r.Options().SweepInterval(), func(context.Context) { s.Resets.expire(s.env.Now()) })
 	s.routes.init(r.Image())
 	r.OnSlotMoves(func(ctx context.Context) { _ = s.reroute(ctx) }) // fails only when the node stops
 	if r.Calls.Clustered() {
@@ -73,13 +76,13 @@ type Store struct {
 
 // Of returns the store of a group's offsets.
 func (s *Service) Of(group string) (Store, error) {
-	img := s.Image()
+	img := s.env.Image()
 	on, ok := img.Shard(img.Slot(group))
 	if !ok {
 		return Store{}, fault.New(fault.Unavailable, "no coordinator is available for group %q", group)
 	}
 	o := s.storeOn(on, group)
-	if o.local == nil && !s.Calls.Clustered() {
+	if o.local == nil && !s.env.Calls.Clustered() {
 		return Store{}, fault.New(fault.Unavailable,
 			"group %q is coordinated by broker %q, which is led by node %d", group, on.Name, route.LeaderOf(on))
 	}
@@ -87,9 +90,9 @@ func (s *Service) Of(group string) (Store, error) {
 }
 
 func (s *Service) storeOn(on *image.Shard, group string) Store {
-	store, here := s.Store(on.ID)
+	store, here := s.env.Store(on.ID)
 	// While a shard moves, a follower may be far behind, or be closed at any moment.
-	if here && s.Calls.Clustered() && on.Settled != on.Version && !s.Leads(on) {
+	if here && s.env.Calls.Clustered() && on.Settled != on.Version && !s.router.Leads(on) {
 		return Store{service: s, group: group, shard: on, bypassed: store}
 	}
 	return Store{service: s, group: group, shard: on, local: store}
@@ -125,7 +128,7 @@ func (o Store) List(ctx context.Context, group string) ([]Offset, error) {
 	if o.forwarded { // the caller's metadata may have partitions that this node does not know yet
 		return offsetsOf(append(committed, baselines...)), nil
 	}
-	return offsetsOf(withAdded(o.service.Image(), committed, baselines)), nil
+	return offsetsOf(withAdded(o.service.env.Image(), committed, baselines)), nil
 }
 
 func (o Store) listRemote(ctx context.Context) (committed, baselines []rocketcore.CommittedOffset, err error) {
@@ -153,7 +156,7 @@ func (o Store) One(ctx context.Context, group string, q message.Queue) (found *O
 		found = nil
 		if o.local == nil {
 			committed, baselines, err := o.listRemote(ctx)
-			for _, p := range withAdded(o.service.Image(), committed, baselines) {
+			for _, p := range withAdded(o.service.env.Image(), committed, baselines) {
 				if p.Queue == q {
 					found = new(offsetOf(&p))
 				}
@@ -188,7 +191,7 @@ func (o Store) CommitLater(group string, item rocketcore.CommittedOffset) {
 	s := o.service
 	s.routes.mu.RLock()
 	defer s.routes.mu.RUnlock()
-	img := s.Image()
+	img := s.env.Image()
 	shard := s.routes.of(img, group, o.shard.ID)
 	s.buffer(img, shard, group, item)
 	if item.FromLeases || rocketcore.IsBaseline(item.Queue) { // a commit from leases must not revive a deleted group
@@ -255,7 +258,7 @@ func (o Store) Put(ctx context.Context, group string, offsets map[message.Queue]
 				&offsetsMessage{Do: setOffsets, Group: group, Queues: queueOffsets(offsets), Leased: leased})
 			return err
 		}
-		c := Committer{Image: o.service.Image(), Store: o.local, Change: rocketcore.NewChange(0)}
+		c := Committer{Image: o.service.env.Image(), Store: o.local, Change: rocketcore.NewChange(0)}
 		for q, at := range offsets {
 			c.Commit(group,
 				rocketcore.CommittedOffset{Queue: q, Offset: message.Offset(at), LeaderEpoch: -1, FromLeases: leased})
@@ -363,8 +366,8 @@ func (s *Service) serveOffsets(
 	ctx context.Context, from rpc.Origin, m *offsetsMessage,
 ) (response offsetsMessage, err error) {
 	shard := from.Shard
-	on, ok := s.Image().Shard(shard)
-	store, here := s.Store(shard)
+	on, ok := s.env.Image().Shard(shard)
+	store, here := s.env.Store(shard)
 	if !ok || !here {
 		return response, fmt.Errorf("this node has no replica of shard %d", shard)
 	}

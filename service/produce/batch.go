@@ -65,7 +65,7 @@ func (p *Service) buildBatch(s *Send, to route.Queue, host netip.AddrPort) (batc
 	d := drafts.Get().(*draft)
 	defer d.release()
 	d.records, d.attributes = slices.Grow(d.records, len(s.Items)), slices.Grow(d.attributes, len(s.Items))
-	settings := p.SettingsOf(to.Topic)
+	settings := p.router.SettingsOf(to.Topic)
 	out := batch{sameTag: true}
 	for i := range s.Items {
 		m, err := p.incoming(s, &s.Items[i], host, d)
@@ -151,7 +151,7 @@ func keyMissing(s *Send, i int, topic *image.Topic) error {
 
 // CheckSize checks the size of the bodies, as received, against the topic's limit.
 func (p *Service) CheckSize(s *Send, topic *image.Topic) error {
-	limit := int(p.SettingsOf(topic).MaxMessageBytes)
+	limit := int(p.router.SettingsOf(topic).MaxMessageBytes)
 	size := 0
 	for i := range s.Items {
 		size += len(s.Items[i].Body)
@@ -196,9 +196,9 @@ func (p *Service) incoming(s *Send, item *Item, host netip.AddrPort, d *draft) (
 		},
 		Body: item.Body, Properties: properties,
 	}
-	if err := m.Expand(p.Options().MaxExpandedBytes); err != nil {
+	if err := m.Expand(p.env.Options().MaxExpandedBytes); err != nil {
 		if errors.Is(err, message.ErrBodyTooLarge) {
-			err = fmt.Errorf("%w: limit %s bytes", err, text.Number(p.Options().MaxExpandedBytes))
+			err = fmt.Errorf("%w: limit %s bytes", err, text.Number(p.env.Options().MaxExpandedBytes))
 		}
 		return message.Message{}, err
 	}
@@ -210,7 +210,7 @@ func (p *Service) incoming(s *Send, item *Item, host netip.AddrPort, d *draft) (
 func (p *Service) incomingProperties(
 	properties []message.Property, encoded string, withID bool,
 ) ([]message.Property, error) {
-	size, unique := p.Options().DeliveryBytes(), !withID
+	size, unique := p.env.Options().DeliveryBytes(), !withID
 	for name, value := range rocketfmt.Properties(encoded) {
 		unique = unique || name == message.PropertyUniqKey
 		if !delivery.IsReserved(name) {

@@ -33,7 +33,7 @@ func (p *Service) schedule(
 	if !slices.ContainsFunc(m.Properties, func(p message.Property) bool { return message.Delays(p.Name) }) {
 		return 0, nil // avoids reading the shard's clock, whose lock all connections share
 	}
-	levels := p.Options().DelayLevels
+	levels := p.env.Options().DelayLevels
 	now := shard.Now()
 	due, level, err := levels.Due(m.Property, now)
 	var bad *message.DelayValueError

@@ -63,7 +63,7 @@ func (p *Service) dues(topic message.TopicID, batch message.Batch, now int64) ([
 	}
 	defer it.Close()
 	all, delayed := make([]recordDue, 0, batch.Count()), false
-	bad, levels := message.RecordsError{Kind: message.ErrInvalidRecord}, p.Options().DelayLevels
+	bad, levels := message.RecordsError{Kind: message.ErrInvalidRecord}, p.env.Options().DelayLevels
 	for it.Next() {
 		headers := it.Record().Headers
 		due, _, err := levels.Due(func(name string) (string, bool) {
@@ -115,10 +115,9 @@ func (p *Service) logDelayHeader(topic message.TopicID, value string) {
 	if known {
 		return
 	}
-	if t, ok := p.Image().TopicByID(image.UUID(topic)); ok {
-		p.Log.Info("DELAY header is not a delay level, treating it as data; set message.type=NORMAL to disable delay "+
-			"headers for the topic",
-			"topic", t.Name, "value", text.Name(value))
+	if t, ok := p.env.Image().TopicByID(image.UUID(topic)); ok {
+		p.env.Log.Info("DELAY header is not a delay level, treating it as data; set message.type=NORMAL to "+
+			"disable delay headers for the topic", "topic", t.Name, "value", text.Name(value))
 	}
 }
 

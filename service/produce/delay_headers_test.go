@@ -8,7 +8,6 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/env"
-	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/rpc"
 )
 
@@ -22,7 +21,7 @@ func defaultEnv(t *testing.T) *env.Env {
 
 // TestSplitBatches checks the parts of a split batch against its records: timestamps, sequences and due times.
 func TestSplitBatches(t *testing.T) {
-	s := &Service{Router: &route.Router{Env: defaultEnv(t)}}
+	s := &Service{env: defaultEnv(t)}
 	const now = 1_000_000
 	var records []message.Record
 	for i, delay := range []string{"", "5", "5", "", "9", "9", "9"} {

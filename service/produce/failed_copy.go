@@ -22,12 +22,12 @@ func (p *Service) storeFailedCopy(ctx context.Context, s *Send, group string) (S
 	if err := route.CheckGroup(group); err != nil {
 		return Sent{}, err
 	}
-	img := p.Image()
-	shard, store, err := p.Led(img, s.Caller.Endpoint, s.Broker)
+	img := p.env.Image()
+	shard, store, err := p.router.Led(img, s.Caller.Endpoint, s.Broker)
 	if err != nil {
 		return Sent{}, err
 	}
-	host := p.ShardHost(img, s.Caller.Endpoint, shard)
+	host := p.router.ShardHost(img, s.Caller.Endpoint, shard)
 	c := &deadletter.Copy{
 		Group: group, Caller: &s.Caller, Shard: shard, Limit: s.MaxReconsumeTimes, FromKafka: s.FromKafka,
 	}
@@ -57,7 +57,7 @@ func (p *Service) buildCopy(s *Send, c *deadletter.Copy, host netip.AddrPort) er
 		},
 		Body: s.Items[0].Body,
 	}
-	size := p.Options().DeliveryBytes()
+	size := p.env.Options().DeliveryBytes()
 	for name, value := range rocketfmt.Properties(s.Items[0].Properties) {
 		if name == message.PropertyDelay && !s.FromKafka {
 			level, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
@@ -76,8 +76,8 @@ func (p *Service) buildCopy(s *Send, c *deadletter.Copy, host netip.AddrPort) er
 	if err := rocketfmt.CheckProperties(size); err != nil {
 		return err
 	}
-	if err := m.Expand(p.Options().MaxExpandedBytes); err != nil {
-		return fmt.Errorf("%w: limit %s bytes", err, text.Number(p.Options().MaxExpandedBytes))
+	if err := m.Expand(p.env.Options().MaxExpandedBytes); err != nil {
+		return fmt.Errorf("%w: limit %s bytes", err, text.Number(p.env.Options().MaxExpandedBytes))
 	}
 	c.Message = m
 	return nil

@@ -24,7 +24,7 @@ func (p *Service) RelayOfSend(s *Send) *route.Relay {
 	if _, retry := route.RetryGroup(s.Topic.Name); retry { // stored on the broker, whichever queue it names
 		return nil
 	}
-	home, err := p.Shard(p.Image(), s.Caller.Endpoint, s.Broker)
+	home, err := p.router.Shard(p.env.Image(), s.Caller.Endpoint, s.Broker)
 	if err != nil {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (p *Service) RelayOfSend(s *Send) *route.Relay {
 	if s.QueueID < 0 {
 		return nil
 	}
-	return p.RelayOf(&s.QueueRef)
+	return p.router.RelayOf(&s.QueueRef)
 }
 
 // chooseQueue returns the id of the requested queue, or of a random one on the broker. A priority takes precedence.
@@ -60,7 +60,7 @@ func (s *Send) chooseQueue(t *image.Topic, home *image.Shard) int32 {
 func (p *Service) recallElsewhere(
 	ctx context.Context, r *Recall, t *image.Topic, own *image.Shard,
 ) (found bool, err error) {
-	for _, s := range route.MovedShards(p.Image(), t) {
+	for _, s := range route.MovedShards(p.env.Image(), t) {
 		if s.ID == own.ID {
 			continue
 		}
@@ -111,7 +111,7 @@ type movedDecision struct {
 // endMoved applies a decision in the partitions that have recently left a shard, so that the message does not wait for
 // a transaction check. It returns false if none of them has the message.
 func (p *Service) endMoved(ctx context.Context, from image.ShardID, d movedDecision) (found bool, err error) {
-	for t := range p.Image().TopicsWithMoves() {
+	for t := range p.env.Image().TopicsWithMoves() {
 		for _, departure := range t.Departures {
 			if departure.From != from || !departure.KeptAddress {
 				continue
@@ -147,7 +147,7 @@ func (p *Service) serveEndByID(ctx context.Context, at *route.Queue, d movedDeci
 		if m.UniqKey() != d.MessageID {
 			continue
 		}
-		if err := p.dead.AuthorizeFound(&d.Caller, image.Write, at.Topic.Name); err != nil {
+		if err := p.guard.AuthorizeFound(&d.Caller, image.Write, at.Topic.Name); err != nil {
 			return false, err
 		}
 		err = at.Store.Decide(ctx, h.Position, d.Outcome, message.Queue{})

@@ -45,7 +45,7 @@ func (p *Service) takePrepared(s *Send) error {
 		s.prepared = nil
 	case prepared && (s.Batch || len(s.Items) > 1):
 		return fault.New(fault.InvalidMessage, "a batch cannot contain transactional messages")
-	case prepared && p.Options().RejectTransactions:
+	case prepared && p.env.Options().RejectTransactions:
 		return fault.New(fault.Forbidden, "this broker rejects transactional messages (rocketmq.transaction.reject)")
 	}
 	return nil
@@ -57,7 +57,7 @@ func (p *Service) readPreparation(s *Send, encoded string) (*preparation, string
 	prepared := false
 	committed := false
 	delayed := ""
-	half := &preparation{group: s.ProducerGroup, immunity: p.Options().TransactionTimeout}
+	half := &preparation{group: s.ProducerGroup, immunity: p.env.Options().TransactionTimeout}
 	var kept []byte
 	for name, value := range rocketfmt.Properties(encoded) {
 		switch name {
@@ -71,7 +71,7 @@ func (p *Service) readPreparation(s *Send, encoded string) (*preparation, string
 				half.immunity = time.Duration(n) * time.Second
 			}
 		case message.PropertyTimerDelayMs, message.PropertyTimerDelaySec, message.PropertyTimerDeliverMs:
-			if p.Options().DelayLevels.Pending(name, value, p.Now().UnixMilli()) {
+			if p.env.Options().DelayLevels.Pending(name, value, p.env.Now().UnixMilli()) {
 				delayed = name + "=" + fault.Clip(value)
 			}
 		case delivery.TransactionID:

@@ -36,14 +36,14 @@ func (p *Service) Recall(ctx context.Context, r *Recall) (string, error) {
 		return "", fault.New(fault.Illegal, "the recall handle is for topic %q, not %q", fault.Clip(h.Topic),
 			fault.Clip(topic))
 	}
-	t, err := p.Require(&r.Caller, r.Topic)
+	t, err := p.router.Require(&r.Caller, r.Topic)
 	if err != nil {
 		return "", err
 	}
 	if r.Moved {
 		h.Broker = r.Broker
 	}
-	shard, store, err := p.Led(p.Image(), r.Caller.Endpoint, h.Broker)
+	shard, store, err := p.router.Led(p.env.Image(), r.Caller.Endpoint, h.Broker)
 	if err != nil {
 		return "", err
 	}
@@ -118,13 +118,13 @@ func findPending(
 
 // currentTopic waits until the metadata and a store have applied all earlier changes, and looks the topic up again.
 func (p *Service) currentTopic(ctx context.Context, store *rocketcore.Store, t *image.Topic) (*image.Topic, error) {
-	if err := p.Barrier(ctx); err != nil {
+	if err := p.env.Barrier(ctx); err != nil {
 		return nil, err
 	}
 	if err := store.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	if current, ok := p.Image().TopicByID(t.ID); ok {
+	if current, ok := p.env.Image().TopicByID(t.ID); ok {
 		return current, nil
 	}
 	return t, nil

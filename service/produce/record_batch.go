@@ -43,8 +43,8 @@ func (a *BatchAppend) Held() bool { return a.held != nil }
 // AppendBatch validates a batch against its topic's settings and proposes it, which fixes its position in the log. A
 // transactional batch is held instead.
 func (p *Service) AppendBatch(b *RecordBatch) BatchAppend {
-	settings := p.SettingsOf(b.To.Topic)
-	batch, err := b.check(settings, p.Now())
+	settings := p.router.SettingsOf(b.To.Topic)
+	batch, err := b.check(settings, p.env.Now())
 	if err == nil {
 		err = p.checkSchemas(b.To.Topic, batch.Batch)
 	}

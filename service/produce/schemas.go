@@ -41,18 +41,18 @@ func (p *Service) checkSchemas(t *image.Topic, batch message.Batch) error {
 	if keys, values := t.ValidatesSchemas(); !keys && !values {
 		return nil
 	}
-	unknown, err := checkSchemaIDs(p.Image().Schemas(), t, batch)
+	unknown, err := checkSchemaIDs(p.env.Image().Schemas(), t, batch)
 	if unknown {
 		// The producer may just have registered the schema at another node, and would not retry.
-		ctx, cancel := p.WithMetadataWait(context.Background())
+		ctx, cancel := p.env.WithMetadataWait(context.Background())
 		defer cancel()
-		if err := p.Barrier(ctx); err != nil {
+		if err := p.env.Barrier(ctx); err != nil {
 			return &fault.Error{
 				Kind: fault.Unavailable, Cause: context.DeadlineExceeded,
 				Text: fmt.Sprintf("topic %q: cannot look up a schema id: %v", t.Name, err),
 			}
 		}
-		_, err = checkSchemaIDs(p.Image().Schemas(), t, batch)
+		_, err = checkSchemaIDs(p.env.Image().Schemas(), t, batch)
 	}
 	if _, rejected := errors.AsType[*message.RecordsError](err); rejected {
 		p.schemaRejections.Inc()

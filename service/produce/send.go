@@ -18,7 +18,9 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/deadletter"
+	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/topics"
@@ -27,14 +29,16 @@ import (
 
 // Service stores messages. It is safe for concurrent use.
 type Service struct {
-	*route.Router
 	Verifier Verifier // verifies transactional record batches
 	// RecallOn runs a recall on the leader of its broker, for partitions that have moved there.
 	RecallOn func(context.Context, *Recall) (string, error)
 
-	dead  *deadletter.Service
-	meter *traffic.Meter
-	ids   *rocketfmt.UniqueIDs
+	env    *env.Env
+	router *route.Router
+	guard  *access.Guard
+	dead   *deadletter.Service
+	meter  *traffic.Meter
+	ids    *rocketfmt.UniqueIDs
 
 	endByID      *route.QueueMethod[movedDecision, bool]
 	delayHeaders delayHeaderLog
@@ -45,11 +49,11 @@ type Service struct {
 }
 
 // New returns the service.
-func New(dead *deadletter.Service, meter *traffic.Meter) *Service {
-	m := dead.Metrics
+func New(r *route.Router, guard *access.Guard, dead *deadletter.Service, meter *traffic.Meter) *Service {
+	m := r.Metrics
 	p := &Service{
-		Router: dead.Router, dead: dead, meter: meter,
-		ids:    rocketfmt.NewUniqueIDs(netip.Addr{}, int(dead.ID()), rand.Uint32(), dead.Now),
+		env: r.Env, router: r, guard: guard, dead: dead, meter: meter,
+		ids:    rocketfmt.NewUniqueIDs(netip.Addr{}, int(r.ID()), rand.Uint32(), r.Now),
 		checks: m.Counter("duolog_rocketmq_transaction_questions_total", "Transaction checks sent to producers."),
 		checksUnsent: m.Counter("duolog_rocketmq_transaction_questions_unheard_total",
 			"Transaction checks not sent because no producer was connected."),
@@ -60,7 +64,7 @@ func New(dead *deadletter.Service, meter *traffic.Meter) *Service {
 		schemaRejections: m.Counter("duolog_schema_rejected_batches_total",
 			"Batches rejected because a record has no schema id that is registered for its topic."),
 	}
-	p.endByID = route.ProvideOnQueue(p.Router, "end moved transaction", p.serveEndByID)
+	p.endByID = route.ProvideOnQueue(p.router, "end moved transaction", p.serveEndByID)
 	return p
 }
 
@@ -118,7 +122,7 @@ func (p *Service) Start(s *Send) *PendingSend {
 		sending.err = p.takePrepared(s)
 	}
 	if _, retry := route.RetryGroup(s.Topic.Name); sending.err == nil && !retry && s.Topic.Topic != nil {
-		sending.append(p.Image())
+		sending.append(p.env.Image())
 	}
 	return sending
 }
@@ -133,20 +137,20 @@ func (s *PendingSend) Wait(ctx context.Context) (sent Sent, err error) {
 	case s.err == nil && retry:
 		return p.storeFailedCopy(ctx, s.send, group)
 	case s.err == nil && topic.Topic == nil:
-		err = topics.AutoCreate(ctx, p.Router, &s.send.Caller, topic, s.send.Template)
+		err = topics.AutoCreate(ctx, p.router, &s.send.Caller, topic, s.send.Template)
 	default:
 		sent, err = s.stored(ctx)
 		if topic.Topic == nil || !errors.Is(err, rocketcore.ErrUnknownQueue) {
 			return sent, err
 		}
 		// Another client's send is creating the topic: it is in the metadata, but its queues are not open yet.
-		err = topics.AwaitQueues(ctx, p.Router, topic.Topic)
+		err = topics.AwaitQueues(ctx, p.router, topic.Topic)
 	}
 	if err != nil {
 		return sent, err
 	}
-	img := p.Image()
-	s.send.Topic = p.Resolve(img, topic.Name)
+	img := p.env.Image()
+	s.send.Topic = p.router.Resolve(img, topic.Name)
 	s.append(img)
 	return s.stored(ctx)
 }
@@ -176,11 +180,11 @@ func (s *PendingSend) append(img *image.Image) {
 	if s.to, s.err = p.sendQueue(img, s.send); s.err != nil {
 		return
 	}
-	s.host = p.ShardHost(img, s.send.Caller.Endpoint, s.to.Shard)
+	s.host = p.router.ShardHost(img, s.send.Caller.Endpoint, s.to.Shard)
 	if s.batch, s.err = p.buildBatch(s.send, s.to, s.host); s.err != nil {
 		return
 	}
-	if s.err = p.dead.AuthorizeCopies(&s.send.Caller, s.to.Topic, s.batch.bytes); s.err == nil {
+	if s.err = p.guard.AuthorizeCopies(&s.send.Caller, s.to.Topic, s.batch.bytes); s.err == nil {
 		s.err = p.checkSchemas(s.to.Topic, s.batch.bytes)
 	}
 	if s.err != nil {
@@ -191,7 +195,7 @@ func (s *PendingSend) append(img *image.Image) {
 		Queue: s.to.Queue, Batch: s.batch.bytes, Memory: s.batch.memory, Attributes: s.batch.attributes,
 		TagHash: s.batch.tagHash, HasTagHash: s.batch.sameTag, Due: s.batch.due,
 		IDHash:        message.IDHash(s.batch.uniqueID),
-		LogAppendTime: p.SettingsOf(s.to.Topic).LogAppendTime,
+		LogAppendTime: p.router.SettingsOf(s.to.Topic).LogAppendTime,
 	}
 	if half := s.send.prepared; half != nil {
 		s.pending = s.to.Store.Prepare(rocketcore.Preparation{Append: a, Group: half.group, Immunity: half.immunity})
@@ -310,29 +314,29 @@ func (p *Service) checkSend(s *Send) error {
 		return fault.New(fault.InvalidMessage, "topic %q: a batch cannot be sent to a retry topic", s.Topic.Name)
 	case len(s.Items) == 0:
 		return fault.New(fault.InvalidMessage, "the batch is empty")
-	case len(s.Items) > p.Options().MaxBatch:
+	case len(s.Items) > p.env.Options().MaxBatch:
 		return fault.New(fault.InvalidMessage, "the batch has %d messages, the limit is %d", len(s.Items),
-			p.Options().MaxBatch)
+			p.env.Options().MaxBatch)
 	}
 	return nil
 }
 
 // sendQueue locates the queue of a send.
 func (p *Service) sendQueue(img *image.Image, s *Send) (at route.Queue, err error) {
-	t, err := p.Require(&s.Caller, s.Topic)
+	t, err := p.router.Require(&s.Caller, s.Topic)
 	if err != nil {
 		return at, err
 	}
-	shard, err := p.Shard(img, s.Caller.Endpoint, s.Broker)
+	shard, err := p.router.Shard(img, s.Caller.Endpoint, s.Broker)
 	if err != nil {
 		return at, err
 	}
 	if err := route.CheckPartition(t, shard, &s.QueueRef); err != nil {
 		return at, err
 	}
-	p.NoteClient(t, &s.QueueRef, s.ProducerGroup)
-	at, err = p.QueueOn(img, t, shard, s.chooseQueue(t, shard))
-	if err == nil && t.Configs[controller.Order] == "true" && !p.IsWritable(shard.Name) {
+	p.router.NoteClient(t, &s.QueueRef, s.ProducerGroup)
+	at, err = p.router.QueueOn(img, t, shard, s.chooseQueue(t, shard))
+	if err == nil && t.Configs[controller.Order] == "true" && !p.router.IsWritable(shard.Name) {
 		// Other topics rely on routes alone. For an ordered topic, one more message could arrive out of order.
 		err = fault.New(fault.Forbidden,
 			"broker %q is closed for writes (WIPE_WRITE_PERM_OF_BROKER), and topic %q is ordered",

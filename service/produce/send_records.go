@@ -20,7 +20,7 @@ type source struct {
 // DecodeRecords replaces the only item of a send, whose body is an encoded record batch, with one item for each record.
 // Such a send cannot be forwarded: it must be started on the queue's leader.
 func (p *Service) DecodeRecords(s *Send) error {
-	o, encoded := p.Options(), s.Items[0].Body
+	o, encoded := p.env.Options(), s.Items[0].Body
 	limits := message.Limits{MaxBatchBytes: len(encoded), MaxExpandedBytes: o.MaxExpandedBytes, MaxRecords: o.MaxBatch}
 	b, err := message.CheckBatch(encoded, limits)
 	if err == nil {
@@ -59,7 +59,7 @@ func (p *Service) DecodeRecords(s *Send) error {
 
 // kafkaBatch builds a batch whose records have no RocketMQ attributes, as if a Kafka producer had written it.
 func (p *Service) kafkaBatch(s *Send, topic *image.Topic) (out batch, err error) {
-	settings := p.SettingsOf(topic)
+	settings := p.router.SettingsOf(topic)
 	for i := range s.source.records {
 		if settings.Compact && s.source.records[i].Key == nil {
 			return out, keyMissing(s, i, topic)

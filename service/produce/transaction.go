@@ -56,7 +56,7 @@ func (p *Service) EndTransaction(ctx context.Context, e *EndTransaction) error {
 		if kind := fault.KindOf(err); kind == fault.NotLeader || kind == fault.UnknownOutcome {
 			level = slog.LevelInfo // leadership has moved; the next leader checks the transaction with its producer
 		}
-		p.Log.Log(ctx, level, "failed to apply transaction decision", "group", fault.Clip(e.Group),
+		p.env.Log.Log(ctx, level, "failed to apply transaction decision", "group", fault.Clip(e.Group),
 			"position", message.Position(e.Position), "decision", outcome, "from_check", e.FromCheck, "reason", err)
 	}
 	return err
@@ -98,16 +98,16 @@ type ledShard struct {
 // preparedIn returns the shards that may hold the prepared message: that of the broker identified by name or port or,
 // for old clients that give neither, all that this node leads.
 func (p *Service) preparedIn(e *EndTransaction) (shards []ledShard, err error) {
-	img := p.Image()
+	img := p.env.Image()
 	if _, named := img.ShardByName(e.Broker); !named && e.Caller.Shard == image.NoShard {
-		for s, store := range p.LedShards(img) {
+		for s, store := range p.router.LedShards(img) {
 			shards = append(shards, ledShard{s.ID, store})
 		}
 	}
 	if len(shards) > 0 {
 		return shards, nil
 	}
-	s, store, err := p.Led(img, e.Caller.Endpoint, e.Broker)
+	s, store, err := p.router.Led(img, e.Caller.Endpoint, e.Broker)
 	if err != nil {
 		return nil, err
 	}
@@ -134,8 +134,8 @@ func (p *Service) endIn(
 	if err != nil {
 		return err
 	}
-	if t, ok := p.Image().TopicByID(image.UUID(h.Key.Topic)); ok {
-		if err := p.dead.AuthorizeFound(&e.Caller, image.Write, t.Name); err != nil {
+	if t, ok := p.env.Image().TopicByID(image.UUID(h.Key.Topic)); ok {
+		if err := p.guard.AuthorizeFound(&e.Caller, image.Write, t.Name); err != nil {
 			return err
 		}
 	}

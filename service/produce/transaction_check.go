@@ -56,7 +56,7 @@ type Producers func(group string, topic image.UUID) []Producer
 // shard's clock; the scan interval is a quarter of the shortest one, from 10 ms to 1 s.
 func (p *Service) RunChecks(ctx context.Context, producers Producers) {
 	for {
-		o := p.Options()
+		o := p.env.Options()
 		select {
 		case <-time.After(min(max(min(o.TransactionTimeout, o.TransactionInterval)/4, 10*time.Millisecond),
 			time.Second)):
@@ -69,16 +69,16 @@ func (p *Service) RunChecks(ctx context.Context, producers Producers) {
 
 // checkPrepared runs one round of checks on every shard that this node leads.
 func (p *Service) checkPrepared(ctx context.Context, producers Producers) {
-	img, oldest := p.Image(), time.Duration(0)
-	for s, store := range p.LedShards(img) {
-		due, age := store.DueChecks(p.Options().TransactionInterval, maxChecksPerRound)
+	img, oldest := p.env.Image(), time.Duration(0)
+	for s, store := range p.router.LedShards(img) {
+		due, age := store.DueChecks(p.env.Options().TransactionInterval, maxChecksPerRound)
 		oldest = max(oldest, age)
 		if len(due) == 0 {
 			continue
 		}
 		if err := p.checkDue(ctx, producers, s, store, due); err != nil && ctx.Err() == nil &&
 			!errors.Is(err, rocketcore.ErrNotLeader) {
-			p.Log.Warn("failed to check transactions; retrying", "broker", s.Name, "err", err)
+			p.env.Log.Warn("failed to check transactions; retrying", "broker", s.Name, "err", err)
 		}
 	}
 	p.oldestPrepared.Set(oldest.Seconds())
@@ -90,7 +90,7 @@ func (p *Service) checkPrepared(ctx context.Context, producers Producers) {
 func (p *Service) checkDue(
 	ctx context.Context, producers Producers, s *image.Shard, store *rocketcore.Store, due []rocketcore.PreparedMessage,
 ) error {
-	enough := func(h rocketcore.PreparedMessage) bool { return h.Checks >= p.Options().TransactionChecks }
+	enough := func(h rocketcore.PreparedMessage) bool { return h.Checks >= p.env.Options().TransactionChecks }
 	if slices.ContainsFunc(due, enough) {
 		if err := p.discard(ctx, s, store, due); err != nil {
 			return err
@@ -109,9 +109,9 @@ func (p *Service) checkDue(
 func (p *Service) discard(
 	ctx context.Context, s *image.Shard, store *rocketcore.Store, due []rocketcore.PreparedMessage,
 ) error {
-	t, err := topics.EnsureInternal(ctx, p.Router, route.DiscardTopic, 1)
+	t, err := topics.EnsureInternal(ctx, p.router, route.DiscardTopic, 1)
 	if err == nil {
-		t, err = topics.EnsureOnShard(ctx, p.Router, t, s)
+		t, err = topics.EnsureOnShard(ctx, p.router, t, s)
 	}
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func (p *Service) discard(
 	}
 
 	for _, h := range due {
-		if h.Checks < p.Options().TransactionChecks {
+		if h.Checks < p.env.Options().TransactionChecks {
 			continue
 		}
 		switch err := store.Decide(ctx, h.Position, rocketcore.OutcomeDiscard, on[0]); {
@@ -130,7 +130,7 @@ func (p *Service) discard(
 		case err != nil:
 			return err
 		default:
-			p.Log.Warn("discarded undecided transactional message", "group", h.Group, "topic", route.DiscardTopic,
+			p.env.Log.Warn("discarded undecided transactional message", "group", h.Group, "topic", route.DiscardTopic,
 				"position", h.Position, "checks", h.Checks)
 		}
 	}
@@ -143,14 +143,14 @@ func (p *Service) sendCheck(
 ) {
 	if len(sessions) == 0 {
 		p.checksUnsent.Inc()
-		p.Log.Debug("transaction check skipped: no producer of the group is connected", "group", h.Group, "position",
-			h.Position)
+		p.env.Log.Debug("transaction check skipped: no producer of the group is connected", "group", h.Group,
+			"position", h.Position)
 		return
 	}
-	d, err := p.ReadPrepared(ctx, p.Image(), s, store, h)
+	d, err := p.ReadPrepared(ctx, p.env.Image(), s, store, h)
 	if err != nil {
 		if !IsDecided(err) {
-			p.Log.Warn("failed to read transactional message for a check", "group", h.Group, "position", h.Position,
+			p.env.Log.Warn("failed to read transactional message for a check", "group", h.Group, "position", h.Position,
 				"err", err)
 		}
 		return
@@ -159,7 +159,7 @@ func (p *Service) sendCheck(
 	delivery.SetProperty(&d.Message, delivery.CheckTimes, strconv.Itoa(h.Checks))
 	delivery.SetProperty(&d.Message, delivery.RealTopic, d.Topic)
 	delivery.SetProperty(&d.Message, delivery.RealQueue, strconv.Itoa(int(d.QueueID)))
-	d.FitProperties(rocketfmt.MaxPropertiesBytes - p.Options().DeliveryBytes())
+	d.FitProperties(rocketfmt.MaxPropertiesBytes - p.env.Options().DeliveryBytes())
 	for i := range sessions {
 		err = sessions[(h.Checks-1+i)%len(sessions)].CheckTransaction(&TransactionCheck{
 			Message: d, Broker: s.Name, Shard: s.ID,
@@ -170,7 +170,8 @@ func (p *Service) sendCheck(
 		}
 	}
 	p.checksUnsent.Inc()
-	p.Log.Warn("failed to send transaction check to any producer", "group", h.Group, "position", h.Position, "err", err)
+	p.env.Log.Warn("failed to send transaction check to any producer", "group", h.Group, "position", h.Position,
+		"err", err)
 }
 
 // ReadPrepared reads a prepared message as it will appear in its queue, with its number in place of an offset.
@@ -192,7 +193,7 @@ func (p *Service) ReadPrepared(
 	if err != nil {
 		return delivery.Message{}, err
 	}
-	name, ok := p.NameOn(t, s)
+	name, ok := p.router.NameOn(t, s)
 	if !ok {
 		name = t.Name
 	}

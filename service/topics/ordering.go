@@ -7,6 +7,7 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/offsets"
 )
@@ -15,6 +16,7 @@ import (
 // such a message by a hash, and consumers read partitions in parallel, so a newer message in another partition could
 // overtake an older one. The hash therefore keeps the range that it had; see image.OrderingPartitions.
 type Ordering struct {
+	Node    env.Node
 	Offsets *offsets.Service
 	// StoresMQTT reports whether MQTT topic names map to a topic. The MQTT front sets it.
 	StoresMQTT func(*image.Topic) bool
@@ -26,18 +28,17 @@ func (o *Ordering) BeforeGrowth(ctx context.Context, t *image.Topic, validateOnl
 	if contents == "" {
 		return nil
 	}
-	s := o.Offsets
-	if err := s.Barrier(ctx); err != nil { // the limit must be the count that publishers use
+	if err := o.Node.Barrier(ctx); err != nil { // the limit must be the count that publishers use
 		return err
 	}
-	t, exists := s.Image().TopicByID(t.ID)
+	t, exists := o.Node.Image().TopicByID(t.ID)
 	if !exists {
 		return nil // the request fails
 	}
 	if _, limited := t.OrderingLimit(); limited || o.isUnused(ctx, t) {
 		return nil
 	}
-	if !controller.KeepsOrder(s.Image()) {
+	if !controller.KeepsOrder(o.Node.Image()) {
 		return fault.New(fault.Invalid, "topic %q stores %s, and adding partitions without changing their order %s",
 			t.Name, contents, controller.NeedsHigherLevel)
 	}
@@ -45,7 +46,7 @@ func (o *Ordering) BeforeGrowth(ctx context.Context, t *image.Topic, validateOnl
 		return nil
 	}
 	limit := controller.ConfigOp{Name: image.OrderingPartitions, Value: new(strconv.Itoa(len(t.Queues)))}
-	return controller.AlterTopic(ctx, s.Node, controller.ConfigChange{Name: t.Name, Ops: []controller.ConfigOp{limit}})
+	return controller.AlterTopic(ctx, o.Node, controller.ConfigChange{Name: t.Name, Ops: []controller.ConfigOp{limit}})
 }
 
 // orderedContents names the messages of a topic whose order depends on the node's choice of partition, or returns "".

@@ -16,10 +16,11 @@ import (
 // Meter tracks produce and consume rates. It samples queue end offsets and committed offsets every ten seconds, so it
 // includes Kafka clients.
 type Meter struct {
-	*env.Env
 	Sent, Delivered atomic.Int64 // messages of RocketMQ clients
 	MQTTIn, MQTTOut atomic.Int64 // messages of MQTT clients
-	pulls           sync.Map     // image.ShardID → *Pulls
+
+	env   *env.Env
+	pulls sync.Map // image.ShardID → *Pulls
 
 	sampling sync.Mutex // serializes sampling, because a stale sample would look like a reset; acquired before mu
 
@@ -64,7 +65,7 @@ const maxFlows = 20_000
 // New returns a meter and starts sampling.
 func New(e *env.Env) *Meter {
 	t := &Meter{
-		Env: e, rates: newRates[Flow](maxFlows), failed: map[Flow]Amount{}, today: map[image.ShardID][2]int64{},
+		env: e, rates: newRates[Flow](maxFlows), failed: map[Flow]Amount{}, today: map[image.ShardID][2]int64{},
 		yesterday: map[image.ShardID][2]int64{},
 	}
 	e.Go(func(context.Context) { t.Sample() })
@@ -95,15 +96,15 @@ func (t *Meter) CountSentBack(shard image.ShardID, topic image.UUID, group strin
 func (t *Meter) Sample() {
 	t.sampling.Lock()
 	defer t.sampling.Unlock()
-	img := t.Image()
-	now := t.Now()
+	img := t.env.Image()
+	now := t.env.Now()
 	counters := map[Flow]Amount{}
 	add := func(k Flow, by Amount) {
 		sum := counters[k]
 		counters[k] = Amount{sum.Messages + by.Messages, sum.Bytes + by.Bytes}
 	}
 	for s := range img.Shards() {
-		store, ok := t.Store(s.ID)
+		store, ok := t.env.Store(s.ID)
 		if !ok {
 			continue
 		}

@@ -133,7 +133,7 @@ func (c *cluster) balanced() bool {
 			}
 		}
 		led := 0
-		for range n.Service().LedShards(n.Image()) {
+		for range n.Service().Router.LedShards(n.Image()) {
 			led++
 		}
 		if led != 1 {

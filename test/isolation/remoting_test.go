@@ -321,7 +321,7 @@ func (t *target) commit() {
 	t.requireRemoting(remoting.UpdateConsumerOffset, asGroup+onQueue+"commitOffset=0")
 	for _, n := range t.nodes { // a node looks a group up in its own replica
 		bubble.Eventually(t.t, func() bool {
-			store, err := n.Service().CoordinatorStore(t.group)
+			store, err := n.Service().Router.CoordinatorStore(t.group)
 			return err == nil && len(store.GroupOffsets(t.group)) > 0
 		})
 	}
