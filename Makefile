@@ -45,9 +45,9 @@ GOTEST   := GOGC=400 $(GO) test -vet=off -timeout 30m -p $$((2 * $$(getconf _NPR
 .DEFAULT_GOAL := help
 .PHONY: $(shell sed -n 's/^\([a-z-]*\):.*/\1/p' Makefile)
 
-help:
+help: ## list the targets
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } \
-		/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+		/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 ##@ Build and run
 
@@ -107,9 +107,6 @@ conformance: $(if $(SUITE),conformance-$(SUITE),conformance-clients) ## third-pa
 
 ##@ Long runs
 
-bench-tiering: build ## tiered storage: cost to producers, remote reads, disk replacement; SIZE=1024 MiB
-	$(GO) run ./test/lab tiering -binary $(BIN) -size $(or $(SIZE),1024)
-
 sim: ## simulate faults for SEEDS (500) seeds; SEED=n traces one
 ifdef SEED
 	$(GO) run ./test/sim/exact -from $(SEED) -seeds 1 -trace
@@ -125,6 +122,9 @@ matrix: ## every kind of consumer, in every state, against every action; SEED=n 
 stress: ## repeat the tests for ROUNDS (20) under CPU load, shuffled; PKG=./broker RUN=TestName selects some
 	@GO='$(GO)' ROUNDS='$(ROUNDS)' RUN='$(value RUN)' SEED='$(SEED)' PROCS='$(PROCS)' ./.ci/stress $(or $(PKG),$(FAST))
 
+coverage: ## statement coverage of each product package by make test; fails below 70 % for packages over 500 lines
+	@GO='$(GO)' ./.ci/coverage $(FAST)
+
 fuzz: ## run every fuzz target for FUZZTIME (10m)
 	@./.ci/fuzz '$(GO)' '$(FUZZTIME)'
 
@@ -137,68 +137,62 @@ upgrade: ## upgrade, roll back and finalize under load, from the commit OLDER (t
 
 soak: $(if $(SUITE),soak-$(SUITE),soak-load) ## mixed load for MINUTES (60); SUITE=groups|members|faults|starts|scale-out|rolling-restart|partition-moves
 
-bench: $(if $(SUITE),bench-$(SUITE),bench-node) ## benchmarks; SUITE=peers|rocketmq|mqtt|compaction|filtering|schemas|profile
+bench: $(if $(SUITE),bench-$(SUITE),bench-node) ## benchmarks; SUITE=peers|rocketmq|mqtt|compaction|filtering|quotas|mirror|tiering|console|schemas|profile
 
-# The parts of the targets above. Each can also be called by its name.
+##@ Parts of the targets above
 
-# Installs the third-party software of all checks at once. Each check also installs the software that it lacks.
-lab-tools: $(CONSOLE_TOOLS)
+# Each check also installs the software that it lacks.
+lab-tools: $(CONSOLE_TOOLS) ## install the third-party software of all checks at once
 	$(GO) run ./test/lab install
 
-console-lint: $(CONSOLE_TOOLS)
+console-lint: $(CONSOLE_TOOLS) ## type-check and lint the console
 	cd admin/console/web && npm run --silent lint
 
 # Needs Chromium on the path, or in CHROMIUM. Writes screenshots to bin/screenshots.
-console-test: build $(CONSOLE_TOOLS)
+console-test: build $(CONSOLE_TOOLS) ## use every page of the console in Chromium
 	$(GO) run ./test/lab browser -binary $(BIN) $(BROWSERFLAGS)
 
-examples: build
+examples: build ## run every program in examples
 	$(GO) run ./test/lab examples -binary $(BIN)
 
-readme-test:
+readme-test: ## run the commands of the README and docs in a fresh clone
 	$(GO) run ./test/lab readme
 
-# Needs dpkg.
-release-test:
+release-test: ## install and use the Debian package; needs dpkg
 	$(GO) run ./cmd/release -version $(VERSION) -pgo $(PGO) -to bin/release-test -try
 
 # Needs root, to start a Docker engine. CROSS=false leaves the image of the other CPU architecture to the nightly job.
-docker-test:
+docker-test: ## test the image and the compose files
 	$(GO) run ./test/lab docker -cross=$(or $(CROSS),true) $(DOCKERFLAGS)
 
-# Tests docker/grafana/alerts.yaml. Needs Prometheus' promtool.
-alerts-test:
+alerts-test: ## test docker/grafana/alerts.yaml; needs Prometheus' promtool
 	cd docker/grafana && promtool check rules alerts.yaml && promtool test rules alerts_test.yaml
 
 # CONFORMANCEFLAGS='-nodes 3' tests a cluster.
 conformance-clients: build
 	$(GO) run ./test/lab conformance -binary $(BIN) $(CONFORMANCEFLAGS)
 
-# The same scenarios against Apache Kafka, Apache RocketMQ and Mosquitto, and a field-by-field comparison of responses.
-conformance-peers: build
+conformance-peers: build ## run the scenarios on Apache Kafka, Apache RocketMQ and Mosquitto, and compare responses
 	$(GO) run ./test/lab conformance -peer kafka $(CONFORMANCEFLAGS)
 	$(GO) run ./test/lab conformance -peer rocketmq $(CONFORMANCEFLAGS)
 	$(GO) run ./test/lab conformance -peer mosquitto $(CONFORMANCEFLAGS)
 	$(GO) run ./test/lab differential -binary $(BIN)
 	$(GO) run ./test/lab differential -binary $(BIN) -permissions
 	$(GO) run ./test/lab differential -binary $(BIN) -grpc
-	$(GO) run ./test/lab quotas -binary $(BIN)
+	$(GO) run ./test/lab bench quotas -binary $(BIN)
 
-# The oldest version in common use of each client.
-conformance-oldest: build
+conformance-oldest: build ## the oldest version in common use of each client
 	$(GO) run ./test/lab conformance -binary $(BIN) -oldest $(CONFORMANCEFLAGS)
 
-# The gRPC clients through nginx and three nodes, with connections cut at random.
-conformance-nginx: build
+conformance-nginx: build ## the gRPC clients through nginx and three nodes, with connections cut at random
 	$(GO) run ./test/lab conformance -binary $(BIN) -nginx $(CONFORMANCEFLAGS)
 
-# Connect, Debezium, MirrorMaker 2, Streams, Quix Streams, Spring and Flink.
 conformance-ecosystem: ecosystem
-ecosystem: build
+ecosystem: build ## Connect, Debezium, MirrorMaker 2, Streams, Quix Streams, Spring and Flink
 	$(GO) run ./test/lab ecosystem -binary $(BIN) $(ECOSYSTEMFLAGS)
 
-# The migration guides, there and back, with Apache Kafka and RocketMQ 5 and 4.9. The second target is the short form.
-migration: build
+# The second target is the short form.
+migration: build ## the migration guides, there and back, with Apache Kafka and RocketMQ 5 and 4.9
 	$(GO) run ./test/lab migration -binary $(BIN) $(MIGRATIONFLAGS)
 conformance-migration: build
 	$(GO) run ./test/lab migration -binary $(BIN) -sources kafka,rocketmq -short -kills 1
@@ -210,43 +204,36 @@ soak-partition-moves: build
 	$(GO) run ./test/lab partition-moves -binary $(BIN) $(STALLFLAGS)
 
 # A mirror against MirrorMaker 2. MIRRORFLAGS='-mb 500' sets the size.
-mirror-speed: build
-	$(GO) run ./test/lab mirror-speed -binary $(BIN) $(MIRRORFLAGS)
+bench-mirror: build
+	$(GO) run ./test/lab bench mirror -binary $(BIN) $(MIRRORFLAGS)
 
-# The test suites of franz-go, sarama and librdkafka. Needs a C++ compiler.
 conformance-suites: client-suites
-client-suites: build
+client-suites: build ## the test suites of franz-go, sarama and librdkafka; needs a C++ compiler
 	$(GO) run ./test/lab suites -binary $(BIN) $(SUITESFLAGS)
 
-# Every listener and SASL mechanism with valid, wrong, expired and missing credentials.
 conformance-access: access-test
-access-test: build
+access-test: build ## every listener and SASL mechanism with valid, wrong, expired and missing credentials
 	$(GO) run ./test/lab access -binary $(BIN) $(ACCESSFLAGS)
 	$(GO) run ./test/lab conformance -binary $(BIN) -signed
 
-# Generated Avro schemas, against Apache Avro's Java library.
-conformance-avro:
+conformance-avro: ## generated Avro schemas, against Apache Avro's Java library
 	$(GO) run ./test/lab avro $(AVROFLAGS)
 
-# Every mqadmin command, against duolog and Apache RocketMQ. Updates docs/mqadmin.md.
 conformance-mqadmin: mqadmin
-mqadmin: build
+mqadmin: build ## every mqadmin command, against duolog and Apache RocketMQ; updates docs/mqadmin.md
 	$(GO) run ./test/lab mqadmin -binary $(BIN)
 
 # As root, also FAULTFLAGS='-namespaces -faults kill,pause,cut,disk'.
-soak-faults: faults
-faults:
+soak-faults:
 	$(GO) test ./test/system -run TestFaults -count 1 -v -timeout 2h -rounds $(ROUNDS) $(FAULTFLAGS)
 
 # N starts of an empty node, every other one after a kill.
-soak-starts: starts
-starts: build
+soak-starts: build
 	$(GO) run ./test/lab starts -binary $(BIN) -n $(N)
 
 # Records a new profile for profile-guided optimisation.
-bench-profile: pgo
-pgo: build
-	$(GO) run ./test/lab versus -binary $(BIN) -only profiles -pgo $(PGO) $(PEERSFLAGS)
+bench-profile: build
+	$(GO) run ./test/lab bench peers -binary $(BIN) -only profiles -pgo $(PGO) $(PEERSFLAGS)
 
 soak-load: build
 	$(GO) run ./test/lab soak -binary $(BIN) -time $(MINUTES)m
@@ -267,24 +254,34 @@ bench-node: build
 	$(GO) run ./test/lab bench -binary $(BIN) $(BENCHFLAGS)
 
 bench-peers: build
-	$(GO) run ./test/lab versus -binary $(BIN) $(PEERSFLAGS)
+	$(GO) run ./test/lab bench peers -binary $(BIN) $(PEERSFLAGS)
 
 bench-rocketmq: build
-	$(GO) run ./test/lab versus -binary $(BIN) -only java $(PEERSFLAGS)
+	$(GO) run ./test/lab bench peers -binary $(BIN) -only java $(PEERSFLAGS)
 
 # Rewrites the MQTT tables in docs/benchmarks.md. 50,000 idle connections need `ulimit -Hn` of at least 51,000.
 bench-mqtt: build
-	$(GO) run ./test/lab mqtt -binary $(BIN) $(BENCHFLAGS)
+	$(GO) run ./test/lab bench mqtt -binary $(BIN) $(BENCHFLAGS)
 
 # GIB=20 needs 30 GB of disk.
 bench-compaction: build
-	$(GO) run ./test/lab compaction -binary $(BIN) -gib $(GIB) $(COMPACTIONFLAGS)
+	$(GO) run ./test/lab bench compaction -binary $(BIN) -gib $(GIB) $(COMPACTIONFLAGS)
 
 bench-filtering: build
-	$(GO) run ./test/lab filtering -binary $(BIN)
+	$(GO) run ./test/lab bench filtering -binary $(BIN)
 
 bench-schemas: build
-	$(GO) run ./test/lab schema-scale -binary $(BIN)
+	$(GO) run ./test/lab bench schemas -binary $(BIN)
+
+bench-quotas: build
+	$(GO) run ./test/lab bench quotas -binary $(BIN)
+
+bench-console: build
+	$(GO) run ./test/lab bench console -binary $(BIN) $(BENCHFLAGS)
+
+# SIZE is in MiB.
+bench-tiering: build
+	$(GO) run ./test/lab bench tiering -binary $(BIN) -size $(or $(SIZE),1024)
 
 scale: ## measure simulated clusters of SCALE_NODES (10,30,100) nodes with 1,000 partitions per node
 	$(GO) test ./test/sim -run 'TestScale$$' -count 1 -v -timeout 1h -sim.nodes $(SCALE_NODES) \
@@ -293,20 +290,17 @@ scale: ## measure simulated clusters of SCALE_NODES (10,30,100) nodes with 1,000
 
 SCALE_NODES ?= 10,30,100
 
-sim-seed:
-	$(GO) run ./test/sim/exact -from $(SEED) -seeds 1 -trace
+##@ Other servers and containers
 
-# Apache Kafka and Apache RocketMQ on 127.0.0.1.
-peers:
+peers: ## run Apache Kafka and Apache RocketMQ on 127.0.0.1
 	$(GO) run ./test/lab peers
 
-# Loads the image into a Docker engine as IMAGE.
-image:
+image: ## build the container image, and load it into a Docker engine as IMAGE
 	$(GO) run ./cmd/release -image -version $(VERSION) -pgo $(PGO) -to bin/image -platforms linux/$(IMAGE_ARCH) -name $(IMAGE)
 	docker load -i bin/image/duolog_$(VERSION)_linux_$(IMAGE_ARCH)_image.tar.gz
 
-cluster-up:
+cluster-up: ## start three containers
 	docker compose -f docker/compose.cluster.yaml up -d --wait
 
-cluster-down:
+cluster-down: ## stop them
 	docker compose -f docker/compose.cluster.yaml down

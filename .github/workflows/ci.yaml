@@ -35,6 +35,7 @@ jobs:
           - sim SEEDS=2000
           - matrix SEED=$GITHUB_RUN_NUMBER
           - stress ROUNDS=12
+          - coverage
           - fuzz FUZZTIME=2m
           - race RACE_SKIP=
           - conformance # with profile-guided optimisation
@@ -43,7 +44,7 @@ jobs:
           - conformance-peers
           - conformance-oldest
           - conformance-nginx
-          - conformance-access
+          - access-test
           - conformance-avro
           - migration
           - soak SUITE=scale-out

@@ -36,7 +36,7 @@ const pageLimit = time.Second
 // runConsoleScale times the requests of each console page on a large node, and measures their effect on produce
 // latency.
 func runConsoleScale(ctx context.Context, args []string) (err error) {
-	s, f := &scale{}, flag.NewFlagSet("console-scale", flag.ExitOnError)
+	s, f := &scale{}, flag.NewFlagSet("console", flag.ExitOnError)
 	binary := f.String("binary", "bin/duolog", "the node's binary")
 	f.IntVar(&s.topics, "topics", 10_000, "number of topics, each with one record")
 	f.IntVar(&s.groups, "groups", 5_000, "number of groups, each with lag in two topics")

@@ -2,5 +2,6 @@
 // subcommand and can be run through `make`.
 //
 //	go run ./test/lab                       # lists the subcommands
-//	go run ./test/lab bench -h              # shows the flags of one
+//	go run ./test/lab soak -h               # shows the flags of one
+//	go run ./test/lab bench list            # lists the benchmarks
 package main

@@ -16,7 +16,7 @@ import (
 // runRebalance measures the rebalance time of a large group: from a membership change until every partition has an
 // owner and the assignment is balanced. The members are franz-go clients in this process.
 //
-//	go run ./test/lab rebalance -kafka 127.0.0.1:9092 -members 200
+//	go run ./test/lab bench rebalance -kafka 127.0.0.1:9092 -members 200
 func runRebalance(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("rebalance", flag.ExitOnError)
 	kafka := f.String("kafka", "127.0.0.1:9092", "addresses of `brokers`, comma separated")

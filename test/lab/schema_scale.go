@@ -27,7 +27,7 @@ const (
 // runSchemaScale fills the schema registry of one node in steps. After each step it restarts the node, and measures the
 // start, the memory and the median time of each kind of lookup.
 func runSchemaScale(ctx context.Context, args []string) (err error) {
-	f := flag.NewFlagSet("schema-scale", flag.ExitOnError)
+	f := flag.NewFlagSet("schemas", flag.ExitOnError)
 	binary := f.String("binary", "bin/duolog", "the node's binary")
 	total := f.Int("versions", 100_000, "the number of versions after the last step")
 	_ = f.Parse(args) // exits on error

@@ -4,7 +4,7 @@
 // virtual (testing/synctest) and may be skewed.
 //
 //	make sim SEEDS=2000          run many seeds
-//	make sim-seed SEED=17        replay one seed and print all events
+//	make sim SEED=17             replay one seed and print all events
 //
 // # Phases
 //

@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/test/harness/node"
 )
 
-// KfakeCommand is the name of the lab's command that runs Kfake.
+// KfakeCommand is the name of the subcommand of `bench` that runs Kfake.
 const KfakeCommand = "kfake"
 
 // Kfake runs franz-go's test broker until ctx is canceled.

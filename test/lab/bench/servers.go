@@ -81,7 +81,7 @@ func (v *server) startLab(ctx context.Context, last string, args []string) error
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(self, args...)
+	cmd := exec.Command(self, append([]string{"bench"}, args...)...)
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, node.DieWithParent()
 	cmd.Env = append(os.Environ(), "GOGC=400") // same as a node with a small heap
 	if err := cmd.Start(); err != nil {

@@ -20,7 +20,7 @@ func Versus(ctx context.Context, args []string) (err error) {
 	}
 	names = append(names, "java", "queues", "limits", "profiles")
 	var s settings
-	f := s.flags("versus")
+	f := s.flags("peers")
 	f.StringVar(&s.cache, "cache", ".cache/conformance", "where Apache Kafka and Apache RocketMQ are installed")
 	f.StringVar(&s.document, "document", "docs/benchmark-details.md",
 		"the page in which each part replaces its section; empty: only print")

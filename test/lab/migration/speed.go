@@ -49,10 +49,10 @@ const (
 	requiredSpeedup = 1.5
 )
 
-// Speed is the command `mirror-speed`. It copies one topic from Apache Kafka into an empty node, with MirrorMaker 2 and
+// Speed is the command `bench mirror`. It copies one topic from Apache Kafka into an empty node, with MirrorMaker 2 and
 // with a mirror. Each is timed from its first copied record, so that the start of a JVM does not count.
 func Speed(ctx context.Context, args []string) error {
-	flags := flag.NewFlagSet("mirror-speed", flag.ContinueOnError)
+	flags := flag.NewFlagSet("mirror", flag.ContinueOnError)
 	binary := flags.String("binary", "bin/duolog", "the binary to test")
 	megabytes := flags.Int("mb", 2000, "size of the topic")
 	partitions := flags.String("partitions", "8,1000", "partition counts of the topic, one run for each")

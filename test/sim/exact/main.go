@@ -188,7 +188,7 @@ func run(dir string, from, seeds uint64, trace bool) error {
 			}
 			if err != nil {
 				failed.Add(1)
-				log.Printf("%s\nseed %d failed: %v\nreproduce with: make sim-seed SEED=%d", output, seed, err, seed)
+				log.Printf("%s\nseed %d failed: %v\nreproduce with: make sim SEED=%d", output, seed, err, seed)
 			} else if trace {
 				log.Print(output)
 			}
