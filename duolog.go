@@ -1,6 +1,6 @@
 // Package duolog embeds a broker in a Go program, for example in a test or next to application code.
 //
-// The embedded broker is the same node that the duolog binary runs. It serves both protocols on real sockets on
+// The embedded broker is the same node that the duolog binary runs. It serves clients on real sockets on
 // 127.0.0.1, so unmodified Kafka and RocketMQ clients can connect to it.
 //
 //	func TestOrders(t *testing.T) {
