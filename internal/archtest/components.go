@@ -18,7 +18,7 @@ var belowBroker = []string{
 // implements.
 var allowedImports = map[string][]string{
 	"admin/httpapi": {"admin", "broker", "service", "protocol", "rocketcore/message", "kraft", "internal"},
-	"admin":   {"registry/schemasync", "service/filter/sql92", "protocol", "rocketcore", "kraft", "internal"},
+	"admin":         {"registry/schemasync", "service/filter/sql92", "protocol", "rocketcore", "kraft", "internal"},
 	"cmd/duolog": {
 		"admin", "broker", "protocol", "rocketcore", "kraft", "raftlog", "internal", "registry/schemasync",
 	},
@@ -32,7 +32,7 @@ var allowedImports = map[string][]string{
 	"rocketcompat/grpcapi": {
 		"rocketcompat/clients", "rocketcompat/translate", "service", "protocol", "rocketcore", "kraft", "internal",
 	},
-	"admin/console":             {"internal"},
+	"admin/console":       {"internal"},
 	"registry":            {"service", "kraft", "internal"},
 	"registry/schemasync": {"kraft/image", "internal"},
 	"rocketcore":          {"raftlog", "internal"},
@@ -40,7 +40,7 @@ var allowedImports = map[string][]string{
 	"raftlog":             {"internal"},
 	"protocol":            {"internal"},
 	"internal":            {},
-	"cmd/release":             {"internal/buildinfo"}, // release packaging
+	"cmd/release":         {"internal/buildinfo"}, // release packaging
 	"examples":            {},                     // user code
 	".":                   {"broker", "internal"}, // the root package, an embedded broker
 	"test":                append([]string{"cmd/duolog", "admin", "broker"}, belowBroker...),
