@@ -76,15 +76,15 @@ func New(config Config) *Cluster {
 	c.acquireCalls = rpc.Provide(calls, "mqtt acquire", c.serveAcquire).Bulk()
 	c.settleCalls = rpc.Provide(calls, "mqtt settle", c.serveSettle)
 	c.svc.Metrics.GaugeFunc("duolog_mqtt_sessions", "MQTT sessions in the shards that this node leads.",
-		c.sum(func(l *leader) int64 { return l.sessionCount.Load() }))
+		c.sum(func(l *shardLeader) int64 { return l.sessionCount.Load() }))
 	c.svc.Metrics.GaugeFunc("duolog_mqtt_retained_messages", "Retained messages in the shards that this node leads.",
-		c.sum(func(l *leader) int64 { return l.retainedCount.Load() }))
+		c.sum(func(l *shardLeader) int64 { return l.retainedCount.Load() }))
 	c.svc.Metrics.GaugeFunc("duolog_mqtt_retained_bytes", "Size of those retained messages.",
-		c.sum(func(l *leader) int64 { return l.retainedBytes.Load() }))
+		c.sum(func(l *shardLeader) int64 { return l.retainedBytes.Load() }))
 	return c
 }
 
-func (c *Cluster) sum(of func(*leader) int64) func() float64 {
+func (c *Cluster) sum(of func(*shardLeader) int64) func() float64 {
 	return func() (total float64) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -186,7 +186,7 @@ func (c *Cluster) host(shard image.ShardID) *host {
 }
 
 // leaderOf returns this node's leader of a shard.
-func (c *Cluster) leaderOf(shard image.ShardID) (*leader, error) {
+func (c *Cluster) leaderOf(shard image.ShardID) (*shardLeader, error) {
 	if h := c.host(shard); h != nil {
 		if l := h.leader.Load(); l != nil {
 			return l, nil

@@ -100,7 +100,7 @@ func (o *Op) fenced() bool { return (o.Kind == Publish || o.Kind == Release) && 
 
 // checkOwners confirms the epochs that the leader has not seen yet. It runs before the round, which must not wait for
 // other shards.
-func (l *leader) checkOwners(ctx context.Context, ops []Op) (checked checkedOwners) {
+func (l *shardLeader) checkOwners(ctx context.Context, ops []Op) (checked checkedOwners) {
 	var unknown []string
 	l.fences.mu.Lock()
 	checked.generation = l.fences.generation
@@ -155,7 +155,7 @@ func (f *fences) clear() {
 }
 
 // loadOwned indexes a record that belongs to a session.
-func (l *leader) loadOwned(key string) error {
+func (l *shardLeader) loadOwned(key string) error {
 	if !strings.HasPrefix(key, memberRecords) && !strings.HasPrefix(key, onceRecords) {
 		return nil
 	}
@@ -193,7 +193,7 @@ func parseOwned(key string) (o Owner, group string, err error) {
 const sweepInterval = time.Minute
 
 // scheduleSweep starts a sweep if there may be something to delete.
-func (l *leader) scheduleSweep() {
+func (l *shardLeader) scheduleSweep() {
 	if l.sweeping || len(l.owned) == 0 && l.retained.count == 0 && l.fences.empty() {
 		return
 	}
@@ -206,7 +206,7 @@ func (l *leader) scheduleSweep() {
 }
 
 func (r *round) beginSweep() {
-	l := r.leader
+	l := r.shardLeader
 	owned := maps.Clone(r.owned)
 	topics := slices.Collect(maps.Keys(r.retained.topics))
 	l.helpers.Go(func() {
@@ -237,7 +237,7 @@ func (r *round) beginSweep() {
 }
 
 // deletedTopics returns the topics that no longer exist. This node's metadata may be older than its shard.
-func (l *leader) deletedTopics(topics []message.TopicID) []message.TopicID {
+func (l *shardLeader) deletedTopics(topics []message.TopicID) []message.TopicID {
 	exists := func(id message.TopicID) bool {
 		_, ok := l.svc.Image().TopicByID(image.UUID(id))
 		return ok

@@ -18,12 +18,12 @@ import (
 // host runs a leader for each coordinator epoch in which a local replica leads its shard.
 type host struct {
 	store  *rocketcore.Store
-	leader atomic.Pointer[leader] // nil on a follower
+	leader atomic.Pointer[shardLeader] // nil on a follower
 }
 
-// leader decides all changes of a shard's MQTT state in one epoch. Its goroutine owns the fields that have no lock. The
-// tables in memory are an index of the stored records, and are reloaded after a failed write.
-type leader struct {
+// shardLeader decides all changes of a shard's MQTT state in one epoch. Its goroutine owns the fields that have no
+// lock. The tables in memory are an index of the stored records, and are reloaded after a failed write.
+type shardLeader struct {
 	*Cluster
 	shard    image.ShardID
 	store    *rocketcore.Store
@@ -67,7 +67,7 @@ type envelope struct {
 func (h *host) lead(ctx context.Context, c *Cluster, shard image.ShardID, term uint64) {
 	ctx, cancel := context.WithCancel(ctx)
 	slots := h.store.Slots()
-	l := &leader{
+	l := &shardLeader{
 		Cluster: c, shard: shard, store: h.store, slots: slots, term: slots.Epoch(term), ctx: ctx,
 		requests: make(chan *envelope), sequences: map[uint64]uint64{}, posted: notify.NewSignal(),
 	}
@@ -105,7 +105,7 @@ const (
 	memberRecords       = "mqtt.member/"
 )
 
-func (l *leader) load() error {
+func (l *shardLeader) load() error {
 	l.stopTimers()
 	_, l.completedMoves = l.store.Moves()
 	l.startsMerged = false
@@ -120,7 +120,7 @@ func (l *leader) load() error {
 }
 
 // serve runs rounds until the epoch ends or a write fails.
-func (l *leader) serve() error {
+func (l *shardLeader) serve() error {
 	l.post(func(r *round) {
 		for _, e := range l.sessions {
 			r.advance(e)
@@ -129,7 +129,7 @@ func (l *leader) serve() error {
 	var live map[Connection]bool
 	changed, moved := notify.Closed, l.store.MovesChanged()
 	for {
-		r := &round{leader: l}
+		r := &round{shardLeader: l}
 		select {
 		case <-l.ctx.Done():
 			return l.ctx.Err()
@@ -164,14 +164,14 @@ func (l *leader) serve() error {
 }
 
 // post runs an event in the next round. It may be called on any goroutine.
-func (l *leader) post(event func(*round)) {
+func (l *shardLeader) post(event func(*round)) {
 	l.eventsMu.Lock()
 	l.events = append(l.events, event)
 	l.eventsMu.Unlock()
 	l.posted.Notify()
 }
 
-func (l *leader) takeEvents() (events []func(*round)) {
+func (l *shardLeader) takeEvents() (events []func(*round)) {
 	l.eventsMu.Lock()
 	defer l.eventsMu.Unlock()
 	events, l.events = l.events, nil

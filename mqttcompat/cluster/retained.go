@@ -62,7 +62,7 @@ func readRetained(value []byte) (at Position, expires int64, batch []byte, err e
 	return at, expires, in.Rest, nil
 }
 
-func (l *leader) loadRetained(key string, value []byte) error {
+func (l *shardLeader) loadRetained(key string, value []byte) error {
 	name, ok := strings.CutPrefix(key, retainedRecords)
 	if !ok {
 		return nil

@@ -17,7 +17,7 @@ import (
 //
 // A request is answered after all three. If the leader fails in between, the sender repeats it.
 type round struct {
-	*leader
+	*shardLeader
 	envelopes []*envelope
 	now       int64 // ms
 

@@ -57,13 +57,13 @@ func (e *entry) stopTimer() {
 
 func (e *entry) snapshot() []*Session { return []*Session{new(e.Session)} }
 
-func (l *leader) stopTimers() {
+func (l *shardLeader) stopTimers() {
 	for _, e := range l.sessions {
 		e.stopTimer()
 	}
 }
 
-func (l *leader) loadSession(key string, value []byte) error {
+func (l *shardLeader) loadSession(key string, value []byte) error {
 	client, ok := strings.CutPrefix(key, sessionRecords)
 	if !ok {
 		return nil
@@ -237,7 +237,7 @@ func (r *round) advance(e *entry) {
 	if e.Will != nil {
 		due = e.willDue()
 	}
-	switch l := r.leader; {
+	switch l := r.shardLeader; {
 	case due > r.clock() && e.Expiry > 0:
 		e.timer = time.AfterFunc(millis(due-r.clock()), func() {
 			l.post(func(r *round) {

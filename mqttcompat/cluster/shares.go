@@ -109,14 +109,14 @@ func (r *round) disown(key string) {
 		return
 	}
 	delete(r.members, group)
-	l, starts := r.leader, r.startsOf(group)
+	l, starts := r.shardLeader, r.startsOf(group)
 	r.setStarts(group, nil)
 	r.committed = append(r.committed, func() { l.helpers.Go(func() { l.forgetGroup(group, starts) }) })
 }
 
 // forgetGroup deletes the leases and committed offsets of a group that has ended. If that fails, they are harmless: a
 // new group of the same name skips the records before its own first offsets.
-func (l *leader) forgetGroup(group string, starts Positions) {
+func (l *shardLeader) forgetGroup(group string, starts Positions) {
 	l.forgetBaselines(group, starts)
 	// Members settle their last leases meanwhile.
 	if !Sleep(l.ctx, LeaseTime) || storedStarts(l.store, group) != nil {
@@ -136,7 +136,7 @@ func (l *leader) forgetGroup(group string, starts Positions) {
 
 // forgetBaselines makes a group that has ended new to its topics. Only the shard of a topic's first partition does
 // this, because every member has joined there.
-func (l *leader) forgetBaselines(group string, starts Positions) {
+func (l *shardLeader) forgetBaselines(group string, starts Positions) {
 	var baselines []message.Queue
 	for _, at := range starts {
 		if at.Queue.Number == 0 {

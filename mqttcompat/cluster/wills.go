@@ -40,7 +40,7 @@ type willQueue struct {
 }
 
 // startWills runs after a round has stored that the connections have ended.
-func (l *leader) startWills() {
+func (l *shardLeader) startWills() {
 	for q := &l.wills; len(q.waiting) > 0 && q.publishing < maxPublishingWills; q.waiting = q.waiting[1:] {
 		e, session := q.waiting[0], q.waiting[0].Session
 		if l.sessions[e.Client] != e { // the table was reloaded

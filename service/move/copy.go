@@ -18,7 +18,7 @@ import (
 
 // copier carries out one move into its leader's shard. The end of the incoming queue is its only durable progress.
 type copier struct {
-	*leader
+	*shardLeader
 	queue    message.Queue
 	topic    string
 	move     uint64
@@ -54,10 +54,10 @@ const (
 // errDiverged makes the copy start again.
 var errDiverged = errors.New("the copy differs from the source")
 
-func newCopier(l *leader, img *image.Image, t *image.Topic, m *image.Move) *copier {
+func newCopier(l *shardLeader, img *image.Image, t *image.Topic, m *image.Move) *copier {
 	at, _ := route.PartitionOf(img, t, m.Partition)
 	return &copier{
-		leader: l, queue: message.Queue{Topic: message.TopicID(t.ID), Number: m.Partition}, topic: t.Name, move: m.ID,
+		shardLeader: l, queue: message.Queue{Topic: message.TopicID(t.ID), Number: m.Partition}, topic: t.Name, move: m.ID,
 		reason: m.Reason, from: at.Shard.ID, progress: placement.Progress{State: placement.Copying},
 	}
 }

@@ -24,8 +24,8 @@ const (
 	sealTimeout = 2 * time.Second
 )
 
-// leader is the leadership of a shard in one term.
-type leader struct {
+// shardLeader is the leadership of a shard in one term.
+type shardLeader struct {
 	*Service
 	shard image.ShardID
 	store *rocketcore.Store
@@ -43,7 +43,7 @@ type leader struct {
 // Lead carries out the moves into and out of a shard until ctx is done. It is called once for each term in which this
 // node leads the shard.
 func (s *Service) Lead(ctx context.Context, shard image.ShardID, store *rocketcore.Store) {
-	l := &leader{
+	l := &shardLeader{
 		Service: s, shard: shard, store: store, wake: notify.NewSignal(),
 		copiers: map[message.Queue]*copier{}, seals: map[message.Queue]*seal{},
 	}
@@ -82,7 +82,7 @@ func (s *Service) Lead(ctx context.Context, shard image.ShardID, store *rocketco
 }
 
 // reconcile takes the next steps. It returns when to call it again even without a change, or 0.
-func (l *leader) reconcile(ctx context.Context, img *image.Image) (again time.Duration, err error) {
+func (l *shardLeader) reconcile(ctx context.Context, img *image.Image) (again time.Duration, err error) {
 	l.startCopiers(ctx, img)
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
@@ -110,14 +110,14 @@ func moveOf(img *image.Image, q message.Queue) *image.Move {
 	return nil
 }
 
-func (l *leader) holds(img *image.Image, q message.Queue) bool {
+func (l *shardLeader) holds(img *image.Image, q message.Queue) bool {
 	at, ok := route.Locate(img, q)
 	return ok && at.Shard.ID == l.shard
 }
 
 // resolve ends a queue's part in a move that has switched, or can no longer do so. The metadata must be at least as new
 // as the queue's state: once a move or an attempt is over, it stays over.
-func (l *leader) resolve(ctx context.Context, img *image.Image, q message.Queue, state rocketcore.QueueMove) error {
+func (l *shardLeader) resolve(ctx context.Context, img *image.Image, q message.Queue, state rocketcore.QueueMove) error {
 	if t, ok := img.TopicByID(image.UUID(q.Topic)); !ok || t.MoveEpoch < max(state.Move, state.Attempt) {
 		if err := l.env.Barrier(ctx); err != nil {
 			return err
@@ -147,7 +147,7 @@ func (l *leader) resolve(ctx context.Context, img *image.Image, q message.Queue,
 	return l.store.Depart(ctx, q, state, leaving)
 }
 
-func (l *leader) attached(ctx context.Context, q message.Queue) ([]rocketcore.MovedRecord, []string, error) {
+func (l *shardLeader) attached(ctx context.Context, q message.Queue) ([]rocketcore.MovedRecord, []string, error) {
 	if l.Attachments == nil {
 		return nil, nil, nil
 	}
@@ -155,7 +155,7 @@ func (l *leader) attached(ctx context.Context, q message.Queue) ([]rocketcore.Mo
 }
 
 // watchSeal abandons a handover whose target has gone silent, so that writes resume.
-func (l *leader) watchSeal(ctx context.Context, q message.Queue, state rocketcore.QueueMove) error {
+func (l *shardLeader) watchSeal(ctx context.Context, q message.Queue, state rocketcore.QueueMove) error {
 	l.mu.Lock()
 	idle := time.Since(l.sealOf(q, state.Attempt).lastCall)
 	l.mu.Unlock()
@@ -171,7 +171,7 @@ func (l *leader) watchSeal(ctx context.Context, q message.Queue, state rocketcor
 }
 
 // startCopiers starts the moves into the shard that have a free slot, and stops those that have ended.
-func (l *leader) startCopiers(ctx context.Context, img *image.Image) {
+func (l *shardLeader) startCopiers(ctx context.Context, img *image.Image) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	busy := 0
@@ -207,7 +207,7 @@ func (l *leader) startCopiers(ctx context.Context, img *image.Image) {
 }
 
 // expireDepartures removes the expired records of moves into the shard, and returns the time until the next is due.
-func (l *leader) expireDepartures(ctx context.Context, img *image.Image) (next time.Duration, err error) {
+func (l *shardLeader) expireDepartures(ctx context.Context, img *image.Image) (next time.Duration, err error) {
 	for t := range img.TopicsWithMoves() {
 		for _, d := range t.Departures {
 			if d.To != l.shard && !(l.shard == 0 && img.Retired(d.To)) {
@@ -227,7 +227,7 @@ func (l *leader) expireDepartures(ctx context.Context, img *image.Image) (next t
 
 // checkTombstones removes those of deleted topics. A mirror may create a topic again with the same id, so the same
 // holds for a queue that belongs to the shard.
-func (l *leader) checkTombstones(ctx context.Context, img *image.Image) error {
+func (l *shardLeader) checkTombstones(ctx context.Context, img *image.Image) error {
 	needed := l.checked == nil
 	if !needed {
 		for before, after := range img.TopicChanges(l.checked) {

@@ -49,14 +49,14 @@ type Service struct {
 	pause     metrics.Histogram
 
 	mu      sync.Mutex
-	leaders map[image.ShardID]*leader // guarded by mu
+	leaders map[image.ShardID]*shardLeader // guarded by mu
 }
 
 // New returns the service, and registers the calls that the targets of moves make.
 func New(r *route.Router) *Service {
 	m := r.Metrics
 	s := &Service{
-		env: r.Env, router: r, leaders: map[image.ShardID]*leader{},
+		env: r.Env, router: r, leaders: map[image.ShardID]*shardLeader{},
 		completed: m.Counters("duolog_partition_moves_total", "Partition moves that this node completed, by reason.",
 			"reason"),
 		abandoned: m.Counter("duolog_partition_move_retries_total",

@@ -32,7 +32,7 @@ type seal struct {
 }
 
 // sealOf returns the memory of a handover, and starts it if necessary. The caller holds mu.
-func (l *leader) sealOf(q message.Queue, attempt uint64) *seal {
+func (l *shardLeader) sealOf(q message.Queue, attempt uint64) *seal {
 	s := l.seals[q]
 	if s == nil {
 		s = &seal{began: time.Now()}
@@ -47,7 +47,7 @@ func (l *leader) sealOf(q message.Queue, attempt uint64) *seal {
 }
 
 // forgetSeals drops the handovers that have ended.
-func (l *leader) forgetSeals() {
+func (l *shardLeader) forgetSeals() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.seals, func(q message.Queue, s *seal) bool {
@@ -61,7 +61,7 @@ func (l *leader) forgetSeals() {
 
 // source is a queue that this node serves to the target of its move.
 type source struct {
-	*leader
+	*shardLeader
 	route.Partition
 }
 
