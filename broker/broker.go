@@ -255,7 +255,7 @@ func (b *Broker) open(ctx context.Context) error {
 	}
 	b.remote.start(ctx)
 	b.run(b.shards.follow)
-	close(b.shards.ready)
+	b.run(func(ctx context.Context) { b.shards.leaders.Run(ctx, b.shards.lead) })
 	b.run(b.shards.watchOutage)
 	for _, d := range b.dirs.all[1:] {
 		b.run(func(ctx context.Context) { b.shards.watchDir(ctx, d) })

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -39,7 +40,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 		return nil, err
 	}
 	s, err := service.New(service.Config{
-		Config:  env.Config{Node: node{b}, Calls: b.calls, Log: b.log, Metrics: b.metrics},
+		Config:  env.Config{Node: node{b}, Calls: b.calls, Leaders: b.shards.leaders, Log: b.log, Metrics: b.metrics},
 		Access:  access.Config{Authorizer: b.authorizer, Quotas: &b.quotas, Passwords: keys, MustSign: b.opts.MustSign},
 		Options: serviceOptions(b.now()),
 	})
@@ -81,7 +82,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 		Logger:           b.log, Metrics: b.metrics,
 	})
 	b.serving.Store(f)
-	close(b.shards.serving)
+	b.run(func(ctx context.Context) { s.Leaders.Run(ctx, s.Moves.Lead) })
 	return f, nil
 }
 

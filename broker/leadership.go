@@ -9,6 +9,7 @@ import (
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/service/leader"
 )
 
 // leadership is this node's leadership of a shard in one term.
@@ -20,35 +21,19 @@ type leadership struct {
 	term  uint64
 }
 
-// leadOne runs the leader's tasks whenever this node leads the shard, until ctx is done or the replica stops.
-func (s *shards) leadOne(ctx context.Context, id image.ShardID, store *rocketcore.Store, dir *logDir) {
-	select {
-	case <-s.ready:
-	case <-ctx.Done():
-		return
+// lead is the broker's own task as the leader of a shard.
+func (s *shards) lead(ctx context.Context, term leader.Term) {
+	s.again.Notify() // the previous leader may have left queues to open or delete
+	l := &leadership{s, term.Shard, term.Store, s.b.dirs.of(term.Shard), term.Number}
+	tasks := append(s.b.remote.leaderTasks(l.id, l.store), l.report)
+	if s.b.peers != nil {
+		tasks = append(tasks, l.reconfigure, l.reportInSync, l.transfer)
 	}
-	store.Lead(ctx, func(ctx context.Context, term uint64) {
-		s.again.Notify() // the previous leader may have left queues to open or delete
-		l := &leadership{s, id, store, dir, term}
-		tasks := append(s.b.remote.leaderTasks(id, store), l.report, l.movePartitions)
-		if s.b.peers != nil {
-			tasks = append(tasks, l.reconfigure, l.reportInSync, l.transfer)
-		}
-		var running sync.WaitGroup
-		for _, task := range tasks {
-			running.Go(func() { task(ctx) })
-		}
-		running.Wait()
-	})
-}
-
-// movePartitions carries out the partition moves into and out of the shard.
-func (l *leadership) movePartitions(ctx context.Context) {
-	select {
-	case <-l.serving:
-		l.b.serving.Load().service.Moves.Lead(ctx, l.id, l.store)
-	case <-ctx.Done():
+	var running sync.WaitGroup
+	for _, task := range tasks {
+		running.Go(func() { task(ctx) })
 	}
+	running.Wait()
 }
 
 const (

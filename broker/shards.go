@@ -18,6 +18,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/leader"
 )
 
 // shards holds this node's shard replicas and keeps them in sync with the image: it opens the shards assigned to this
@@ -31,9 +32,8 @@ type shards struct {
 	stored  map[image.ShardID]bool // shards that may have a directory here; by the same
 	started bool                   // the initial shards are open; owned by the opening goroutine
 
-	ready   chan struct{} // closed after startup; leader tasks wait for it
-	serving chan struct{} // closed when the fronts exist
-	again   notify.Signal // wakes follow
+	leaders *leader.Runtime // runs the tasks of the shards that this node leads
+	again   notify.Signal   // wakes follow
 	load    loadMeter
 
 	leaderChanged notify.Signal // a local replica saw a new leader
@@ -54,8 +54,8 @@ type shards struct {
 
 func newShards(b *Broker) *shards {
 	s := &shards{
-		b: b, ready: make(chan struct{}), again: notify.NewSignal(), leaderChanged: notify.NewSignal(),
-		losses: map[image.ShardID]loss{}, serving: make(chan struct{}),
+		b: b, leaders: leader.New(node{b}), again: notify.NewSignal(), leaderChanged: notify.NewSignal(),
+		losses: map[image.ShardID]loss{},
 	}
 	s.open.Store(&map[image.ShardID]*rocketcore.Store{})
 	s.stored = map[image.ShardID]bool{}
@@ -256,7 +256,6 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	stats.RegisterLogStatus(s.b.metrics, shard.Name, store.Log().Status)
 	stats.RegisterLogCounters(s.b.metrics, shard.Name, store.Log().Metrics)
 	s.b.run(func(ctx context.Context) { s.watch(ctx, shard, store) })
-	s.b.run(func(ctx context.Context) { s.leadOne(ctx, shard.ID, store, dir) })
 	if s.b.peers != nil {
 		s.b.run(func(ctx context.Context) { s.watchLeaders(ctx, store.Log()) })
 	}
@@ -283,6 +282,7 @@ func (s *shards) remove(id image.ShardID) {
 	delete(next, id)
 	s.open.Store(&next)
 	s.b.connections.setShards(len(next))
+	s.leaders.ReplicasChanged()
 }
 
 func (s *shards) add(id image.ShardID, store *rocketcore.Store) {
@@ -292,6 +292,7 @@ func (s *shards) add(id image.ShardID, store *rocketcore.Store) {
 	maps.Copy(next, *s.open.Load())
 	s.open.Store(&next)
 	s.b.connections.setShards(len(next))
+	s.leaders.ReplicasChanged()
 }
 
 // assignInterval is the polling interval while another node has queues to open.

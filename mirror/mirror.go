@@ -20,6 +20,7 @@ import (
 	"github.com/duolog/duolog/mirror/reverse"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/service"
+	"github.com/duolog/duolog/service/leader"
 	"github.com/duolog/duolog/service/rpc"
 )
 
@@ -77,39 +78,27 @@ func New(c Config) *Service {
 	s.inspectionCalls = rpc.Provide(c.Calls, "mirror inspection", s.serveInspection).Bulk()
 	s.reverse = s.newReverse()
 	s.registerMetrics()
-	s.Go(s.watchShards)
+	s.Go(s.run)
 	return s
 }
 
-// shardsInterval is the period of the scan for newly opened replicas while there are mirrors.
-const shardsInterval = time.Second
-
-// watchShards follows the leadership of each local replica from the time when the first mirror exists.
-func (s *Service) watchShards(ctx context.Context) {
-	var running sync.WaitGroup
-	defer running.Wait()
-	watched := map[image.ShardID]*rocketcore.Store{}
-	for ctx.Err() == nil {
-		img := s.Image()
-		var again <-chan time.Time
-		for range img.Mirrors() {
-			again = time.After(shardsInterval)
-			break
-		}
-		for shard := range img.Shards() {
-			if store, ok := s.Store(shard.ID); again != nil && ok && watched[shard.ID] != store {
-				watched[shard.ID] = store
-				running.Go(func() {
-					store.Lead(ctx, func(ctx context.Context, _ uint64) { s.lead(ctx, shard.ID, store) })
-				})
-			}
-		}
+// run leads the mirrors of this node's shards, from the time when the first mirror exists.
+func (s *Service) run(ctx context.Context) {
+	for img := s.Image(); !hasMirrors(img); img = s.Image() {
 		select {
 		case <-s.Changed(img.Version()):
-		case <-again:
 		case <-ctx.Done():
+			return
 		}
 	}
+	s.Leaders.Run(ctx, s.lead)
+}
+
+func hasMirrors(img *image.Image) bool {
+	for range img.Mirrors() {
+		return true
+	}
+	return false
 }
 
 // task is a goroutine that is replaced when its key changes.
@@ -124,7 +113,8 @@ func (t task) stop() {
 }
 
 // lead keeps one task running for each copier and manager that the metadata gives to a shard.
-func (s *Service) lead(ctx context.Context, shard image.ShardID, store *rocketcore.Store) {
+func (s *Service) lead(ctx context.Context, term leader.Term) {
+	shard, store := term.Shard, term.Store
 	tasks := map[string]task{}
 	defer func() {
 		for _, t := range tasks {

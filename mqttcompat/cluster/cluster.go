@@ -19,6 +19,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/fault"
+	"github.com/duolog/duolog/service/leader"
 	"github.com/duolog/duolog/service/rpc"
 )
 
@@ -48,6 +49,7 @@ type Cluster struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
+	enabled chan struct{} // closed once any node has an MQTT listener
 
 	applyCalls   *rpc.Method[request, response]
 	ownerCalls   *rpc.Method[[]string, []Ownership]
@@ -65,7 +67,7 @@ type Cluster struct {
 // New registers the calls that other nodes make. It starts no work.
 func New(config Config) *Cluster {
 	c := &Cluster{
-		Config: config, svc: config.Service, process: rand.Uint64(),
+		Config: config, svc: config.Service, process: rand.Uint64(), enabled: make(chan struct{}),
 		links: map[image.ShardID]*link{}, hosts: map[image.ShardID]*host{},
 	}
 	c.ctx, c.stop = context.WithCancel(context.Background())
@@ -123,12 +125,10 @@ func (c *Cluster) Close() {
 	c.running.Wait()
 }
 
-// hostInterval is the period of the scan for new replicas. A request for a new shard starts its host immediately.
-const hostInterval = 5 * time.Second
-
 // Start makes this node publish wills and expire sessions for the shards that it leads, from the time that any node
 // has an MQTT listener.
 func (c *Cluster) Start() {
+	c.Go(func(ctx context.Context) { c.svc.Leaders.Run(ctx, c.lead) })
 	c.Go(func(ctx context.Context) {
 		for img := c.svc.Image(); !controller.MQTT(img) || !hasListener(img); img = c.svc.Image() {
 			select {
@@ -137,11 +137,22 @@ func (c *Cluster) Start() {
 				return
 			}
 		}
-		c.startHosts()
-		for range ticks.Every(ctx, hostInterval) {
-			c.startHosts()
-		}
+		close(c.enabled)
 	})
+}
+
+// lead is the [leader.Task] that serves a shard's MQTT state. In a cluster without MQTT listeners, it loads nothing
+// until a request arrives for the shard.
+func (c *Cluster) lead(ctx context.Context, term leader.Term) {
+	h := c.host(term.Shard)
+	select {
+	case <-c.enabled:
+	case <-h.requested:
+	case <-ctx.Done():
+	}
+	for ctx.Err() == nil {
+		h.lead(ctx, c, term)
+	}
 }
 
 func hasListener(img *image.Image) bool {
@@ -155,40 +166,24 @@ func hasListener(img *image.Image) bool {
 	return false
 }
 
-func (c *Cluster) startHosts() {
-	for shard := range c.svc.Image().Shards() {
-		c.host(shard.ID)
-	}
-}
-
-// host returns the host of this node's replica of a shard, and starts it if necessary. It is nil without a replica.
+// host returns the host of a shard.
 func (c *Cluster) host(shard image.ShardID) *host {
-	store, ok := c.svc.Store(shard)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !ok {
-		delete(c.hosts, shard)
-		return nil
-	}
 	h := c.hosts[shard]
-	if h == nil || h.store != store {
-		h = &host{store: store}
+	if h == nil {
+		h = &host{requested: make(chan struct{})}
 		c.hosts[shard] = h
-		c.goLocked(func(ctx context.Context) {
-			store.Lead(ctx, func(ctx context.Context, term uint64) {
-				for ctx.Err() == nil {
-					h.lead(ctx, c, shard, term)
-				}
-			})
-		})
 	}
 	return h
 }
 
 // leaderOf returns this node's leader of a shard.
 func (c *Cluster) leaderOf(shard image.ShardID) (*shardLeader, error) {
-	if h := c.host(shard); h != nil {
-		if l := h.leader.Load(); l != nil {
+	if store, ok := c.svc.Store(shard); ok {
+		h := c.host(shard)
+		h.firstRequest.Do(func() { close(h.requested) })
+		if l := h.leader.Load(); l != nil && l.store == store {
 			return l, nil
 		}
 	}

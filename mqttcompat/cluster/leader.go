@@ -12,13 +12,15 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/service/fault"
+	"github.com/duolog/duolog/service/leader"
 	"github.com/duolog/duolog/service/rpc"
 )
 
-// host runs a leader for each coordinator epoch in which a local replica leads its shard.
+// host runs a leader for each coordinator epoch in which this node leads a shard.
 type host struct {
-	store  *rocketcore.Store
-	leader atomic.Pointer[shardLeader] // nil on a follower
+	leader       atomic.Pointer[shardLeader] // nil on a follower
+	requested    chan struct{}               // closed by the first request for the shard
+	firstRequest sync.Once
 }
 
 // shardLeader decides all changes of a shard's MQTT state in one epoch. Its goroutine owns the fields that have no
@@ -64,15 +66,15 @@ type envelope struct {
 
 // lead returns when ctx is done or the shard's slots have changed. A slot change does not interrupt a round, whose
 // publishes would become uncertain.
-func (h *host) lead(ctx context.Context, c *Cluster, shard image.ShardID, term uint64) {
+func (h *host) lead(ctx context.Context, c *Cluster, term leader.Term) {
 	ctx, cancel := context.WithCancel(ctx)
-	slots := h.store.Slots()
+	slots := term.Store.Slots()
 	l := &shardLeader{
-		Cluster: c, shard: shard, store: h.store, slots: slots, term: slots.Epoch(term), ctx: ctx,
+		Cluster: c, shard: term.Shard, store: term.Store, slots: slots, term: slots.Epoch(term.Number), ctx: ctx,
 		requests: make(chan *envelope), sequences: map[uint64]uint64{}, posted: notify.NewSignal(),
 	}
 	h.leader.Store(l)
-	defer h.leader.Store(nil)
+	defer h.leader.CompareAndSwap(l, nil) // the leader of a newer replica may have taken its place
 	defer l.helpers.Wait()
 	defer cancel()
 	defer l.stopTimers()
@@ -87,7 +89,7 @@ func (h *host) lead(ctx context.Context, c *Cluster, shard image.ShardID, term u
 		if l.store.Slots() != slots || !Sleep(ctx, time.Second) {
 			return
 		}
-		c.svc.Log.Warn("failed to store MQTT state; reloading it", "shard", shard, "err", err)
+		c.svc.Log.Warn("failed to store MQTT state; reloading it", "shard", l.shard, "err", err)
 		// An empty change follows all earlier proposals, whose outcome may have been unknown.
 		settle = func(ctx context.Context) error { return l.store.Coordinate(ctx, rocketcore.NewChange(l.term)) }
 	}

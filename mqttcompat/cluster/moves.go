@@ -71,13 +71,7 @@ func (c *Cluster) Attached(
 
 // awaitRound returns when the shard's current round, which may have begun before a seal, has ended.
 func (c *Cluster) awaitRound(ctx context.Context, shard image.ShardID) error {
-	c.mu.Lock()
-	h := c.hosts[shard]
-	c.mu.Unlock()
-	if h == nil {
-		return nil
-	}
-	l := h.leader.Load()
+	l := c.host(shard).leader.Load()
 	if l == nil {
 		return nil
 	}

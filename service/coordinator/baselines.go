@@ -39,6 +39,9 @@ func (c *Service) Position(host *group.Host, name string, q message.Queue) (grou
 	return storedProgress(p), ok
 }
 
+// sweepInterval is the period of the check for shards whose baselines are due for a sweep.
+const sweepInterval = 5 * time.Second
+
 // maintainBaselines sweeps the baselines of each shard that this node coordinates: when it begins to, and then at the
 // interval of the offset retention.
 func (c *Service) maintainBaselines(ctx context.Context) {
@@ -59,7 +62,7 @@ func (c *Service) maintainBaselines(ctx context.Context) {
 		}
 	}
 	sweep()
-	for range ticks.Every(ctx, shardsInterval) {
+	for range ticks.Every(ctx, sweepInterval) {
 		sweep()
 	}
 }

@@ -6,10 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
-	"time"
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
@@ -17,6 +14,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/rocketcore/txn"
 	"github.com/duolog/duolog/service/env"
+	"github.com/duolog/duolog/service/leader"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/rpc"
 )
@@ -72,29 +70,17 @@ func (c *Service) Start() {
 	c.mu.Lock()
 	c.stopped = nil
 	c.mu.Unlock()
-	c.reconcile()
-	c.env.Every(shardsInterval, func(context.Context) { c.reconcile() })
-	c.env.Go(c.runSlotMoves)
+	c.env.Go(func(ctx context.Context) { c.env.Leaders.Follow(ctx, c.keepHosts) })
+	c.env.Go(func(ctx context.Context) { c.env.Leaders.Run(ctx, c.moveSlots) })
 	c.env.Go(c.maintainBaselines)
 }
 
-// shardsInterval is the period of the scan for new shards. A request for a new shard opens its hosts immediately.
-const shardsInterval = 5 * time.Second
-
-// reconcile opens and closes hosts to match the local replicas.
-func (c *Service) reconcile() {
-	c.mu.Lock()
-	shards := slices.Collect(maps.Keys(c.hosts)) // some may have been retired
-	c.mu.Unlock()
-	for shard := range c.env.Image().Shards() {
-		shards = append(shards, shard.ID)
-	}
-	slices.Sort(shards)
-	for _, shard := range slices.Compact(shards) {
-		if _, err := c.find(shard); err != nil {
-			c.drop(shard)
-		}
-	}
+// keepHosts keeps the hosts of a replica open for as long as the replica is. Followers have hosts too, which reject
+// requests and load their state as soon as the replica leads.
+func (c *Service) keepHosts(ctx context.Context, replica leader.Replica) {
+	_, _ = c.find(replica.Shard) // fails only if the replica or the service is closed already
+	<-ctx.Done()
+	c.drop(replica)
 }
 
 // Host returns a shard's group host, starting it if necessary. The host exists if this node has a replica of the shard;
@@ -127,11 +113,12 @@ func (c *Service) holder(shard image.ShardID, name string) (*shardHosts, error) 
 }
 
 func (c *Service) find(shard image.ShardID) (*shardHosts, error) {
-	store, ok := c.env.Store(shard)
+	c.mu.Lock()
+	store, ok := c.env.Store(shard) // under the lock, so that a closed replica cannot displace its successor's hosts
 	if !ok {
+		c.mu.Unlock()
 		return nil, group.ErrNotCoordinator
 	}
-	c.mu.Lock()
 	previous, slots := c.hosts[shard], store.Slots()
 	if err := c.stopped; err != nil {
 		c.mu.Unlock()
@@ -170,7 +157,7 @@ func (c *Service) find(shard image.ShardID) (*shardHosts, error) {
 func (c *Service) replaceAfterSlotChange(shard image.ShardID, h *shardHosts) {
 	select {
 	case <-h.slots.Replaced():
-		_, _ = c.find(shard) // reconcile retries
+		_, _ = c.find(shard) // fails only if the replica or the service is closed
 	case <-h.closed:
 	}
 }
@@ -189,15 +176,17 @@ func (h *shardHosts) close() {
 	close(h.closed)
 }
 
-// drop stops the hosts of a shard whose local replica is closed.
-func (c *Service) drop(shard image.ShardID) {
+// drop stops the hosts of a replica, unless those of a newer replica have replaced them.
+func (c *Service) drop(replica leader.Replica) {
 	c.mu.Lock()
-	previous := c.hosts[shard]
-	delete(c.hosts, shard)
-	c.mu.Unlock()
-	if previous != nil {
-		previous.close()
+	h := c.hosts[replica.Shard]
+	if h == nil || h.store != replica.Store {
+		c.mu.Unlock()
+		return
 	}
+	delete(c.hosts, replica.Shard)
+	c.mu.Unlock()
+	h.close()
 }
 
 // TopicName returns a topic's Kafka name, or its RocketMQ name if it has no Kafka name.
@@ -220,11 +209,10 @@ func (c *Service) TransactionHosts() []*txn.Host {
 }
 
 func hostsOf[H any](c *Service, pick func(*shardHosts) H) (hosts []H) {
-	c.reconcile()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, h := range c.hosts {
-		hosts = append(hosts, pick(h))
+	for shard := range c.env.Image().Shards() {
+		if h, err := c.find(shard.ID); err == nil {
+			hosts = append(hosts, pick(h))
+		}
 	}
 	return hosts
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/service/leader"
 	"github.com/duolog/duolog/service/rpc"
 )
 
@@ -33,7 +34,6 @@ type slotMover struct {
 	calls    *rpc.Method[slotRequest, struct{}]
 	ended    func(result string, slots int)
 	failures loglimit.Limit
-	running  sync.Map // slotBatch → nil
 }
 
 // slotBatch identifies the slots that go through a phase together.
@@ -80,42 +80,38 @@ func slotBatches(img *image.Image) map[slotBatch][]rocketcore.SlotEpoch {
 	return batches
 }
 
-// runSlotMoves runs the phases of the shards that this node leads, until ctx is done.
-func (c *Service) runSlotMoves(ctx context.Context) {
-	var phases sync.WaitGroup
-	defer phases.Wait()
+// moveSlots is the [leader.Task] that runs the phases of a shard's moving slots, one attempt per batch at a time.
+func (c *Service) moveSlots(ctx context.Context, term leader.Term) {
+	var attempts sync.WaitGroup
+	defer attempts.Wait()
+	var running sync.Map // slotBatch → nil
+	start := func(img *image.Image) {
+		for batch, slots := range slotBatches(img) {
+			if batch.shard != term.Shard {
+				continue
+			}
+			if _, busy := running.LoadOrStore(batch, nil); busy {
+				continue
+			}
+			m := &slotMove{Service: c, slotBatch: batch, store: term.Store, count: int32(img.SlotCount()), slots: slots}
+			attempts.Go(func() {
+				defer running.Delete(batch)
+				m.run(ctx)
+			})
+		}
+	}
 	for ctx.Err() == nil {
 		img := c.env.Image()
 		var retry <-chan time.Time
 		if img.MovingSlots() > 0 {
 			retry = time.After(slotRetryInterval)
-			c.startSlotPhases(ctx, img, &phases)
+			start(img)
 		}
 		select {
 		case <-ctx.Done():
 		case <-c.env.Changed(img.Version()):
 		case <-retry:
 		}
-	}
-}
-
-func (c *Service) startSlotPhases(ctx context.Context, img *image.Image, phases *sync.WaitGroup) {
-	for batch, slots := range slotBatches(img) {
-		store, ok := c.env.Store(batch.shard)
-		if !ok {
-			continue
-		}
-		if _, leads := store.Leadership(); !leads {
-			continue
-		}
-		if _, running := c.mover.running.LoadOrStore(batch, nil); running {
-			continue
-		}
-		phases.Go(func() {
-			defer c.mover.running.Delete(batch)
-			m := &slotMove{Service: c, slotBatch: batch, store: store, count: int32(img.SlotCount()), slots: slots}
-			m.run(ctx)
-		})
 	}
 }
 

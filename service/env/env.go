@@ -16,6 +16,7 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/service/leader"
 	"github.com/duolog/duolog/service/rpc"
 )
 
@@ -42,6 +43,7 @@ type Node interface {
 type Config struct {
 	Node
 	Calls   *rpc.Registry     // nil: there are no other nodes
+	Leaders *leader.Runtime   // nil: the replicas are opened before the services start
 	Log     *slog.Logger      // nil: slog.Default()
 	Metrics *metrics.Registry // nil: metrics are not exported
 	Now     func() time.Time  // nil: time.Now
@@ -61,6 +63,9 @@ type Env struct {
 func New(c Config, o Options) (*Env, error) {
 	if c.Calls == nil {
 		c.Calls = rpc.New(c.ID(), c.Image, nil)
+	}
+	if c.Leaders == nil {
+		c.Leaders = leader.New(c.Node)
 	}
 	if c.Now == nil {
 		c.Now = time.Now

@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/leader"
 	"github.com/duolog/duolog/service/route"
 )
 
@@ -40,9 +41,9 @@ type shardLeader struct {
 	checked *image.Image // against which the tombstones were last checked
 }
 
-// Lead carries out the moves into and out of a shard until ctx is done. It is called once for each term in which this
-// node leads the shard.
-func (s *Service) Lead(ctx context.Context, shard image.ShardID, store *rocketcore.Store) {
+// Lead is the [leader.Task] that carries out the moves into and out of a shard.
+func (s *Service) Lead(ctx context.Context, term leader.Term) {
+	shard, store := term.Shard, term.Store
 	l := &shardLeader{
 		Service: s, shard: shard, store: store, wake: notify.NewSignal(),
 		copiers: map[message.Queue]*copier{}, seals: map[message.Queue]*seal{},
