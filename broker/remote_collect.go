@@ -118,10 +118,10 @@ func (r *remote) serveObjects(ctx context.Context, from rpc.Origin, request *obj
 	if err != nil {
 		return tiering.Page{}, err
 	}
-	names, adoptions, err := store.TieredObjects(ctx)
+	names, adoptions, err := store.Tiers().Objects(ctx)
 	page := tiering.PageOf(names, adoptions, request.After, max(request.Limit, 0))
 	if len(page.Names) > 0 {
-		uses := store.ObjectUses()
+		uses := store.Tiers().ObjectUses()
 		for _, name := range page.Names {
 			page.Uses = append(page.Uses, tiering.Use(uses[name]))
 		}
@@ -134,7 +134,7 @@ func (r *remote) serveRepairs(_ context.Context, from rpc.Origin, request *tieri
 	if err != nil || r.store == nil {
 		return struct{}{}, err
 	}
-	return struct{}{}, store.RepairObjects(request.Suspects, request.Wasteful)
+	return struct{}{}, store.Tiers().RepairObjects(request.Suspects, request.Wasteful)
 }
 
 // clusterCallTimeout bounds a request of the collector to the metadata quorum or to a shard.

@@ -85,7 +85,7 @@ func (r *remote) report(show metrics.Show) {
 		if !ok || !store.Log().IsLeader() {
 			continue
 		}
-		status, prefix := store.TierStatus(), "shard "+strconv.Quote(shard.Name)+": "
+		status, prefix := store.Tiers().Status(), "shard "+strconv.Quote(shard.Name)+": "
 		show(remoteLag, status.Lag.Seconds(), shard.Name)
 		if status.Failure != "" {
 			byTask["upload"] = prefix + status.Failure

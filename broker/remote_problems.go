@@ -40,7 +40,7 @@ func (r *remote) damagedPartitions() []damagedPartition {
 		if !ok {
 			continue
 		}
-		for _, d := range store.TierDamage() {
+		for _, d := range store.Tiers().Damage() {
 			topic, ok := img.TopicByID(image.UUID(d.Queue.Topic))
 			if !ok || !belongs(img, shard.ID, d.Queue) {
 				continue

@@ -135,7 +135,7 @@ func (c *tieredCluster) counts(topic *image.Topic) (readable, evicted int) {
 				readable++
 			}
 		}
-		tiers, _ := store.Tiers(q)
+		tiers, _ := store.Tiers().Extent(q)
 		evicted += int(tiers.LocalStart - bounds.Start)
 	}
 	return readable, evicted

@@ -88,7 +88,8 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 			write([]byte("a later record"))
 			store, _ := b.shards.store(s.shard())
 			must.OK(t,
-				errors.Join(store.Log().Checkpoint(), store.Compact(testContext(t)), store.Retain(testContext(t))))
+				errors.Join(store.Log().Checkpoint(), store.Compactor().Compact(testContext(t)),
+					store.Retain(testContext(t))))
 			file, _ := s.find(b, storedRecords-1)
 			return file != "" && (dir == "files" || store.Log().Segments()[0].Packed)
 		})

@@ -82,7 +82,7 @@ func kept(t *testing.T, b *Broker, name string, had int) (values []string) {
 		got, err := store.Read(context.Background(), q, at, rocketcore.ReadOptions{MaxBytes: 1 << 20, MinOne: true})
 		must.OK(t, err)
 		for i := range got.Batches {
-			records, err := store.Records(&got.Batches[i])
+			records, err := store.Decoder().Records(&got.Batches[i])
 			must.OK(t, err)
 			for _, r := range records {
 				values = append(values, string(r.Value))

@@ -95,7 +95,7 @@ func (f *Front) addSizes(
 			continue
 		}
 		p := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: number, Size: bounds.Bytes}
-		if t, _ := store.Tiers(message.Queue{Topic: topic.ID, Number: number}); t.Enabled {
+		if t, _ := store.Tiers().Extent(message.Queue{Topic: topic.ID, Number: number}); t.Enabled {
 			p.Size = t.LocalBytes // as in Kafka
 			(&kafka.Tiers{
 				LocalStart: int64(t.LocalStart), RemoteEnd: int64(t.RemoteEnd), LocalBytes: t.LocalBytes,
@@ -114,7 +114,7 @@ func (f *Front) addSizes(
 
 // addCompaction adds the partition's local compaction progress as a tagged field, for the duolog CLI.
 func addCompaction(p *kmsg.DescribeLogDirsResponseDirTopicPartition, store *rocketcore.Store, q message.Queue) {
-	c, err := store.Compaction(q)
+	c, err := store.Compactor().Progress(q)
 	if err != nil {
 		return // the partition is being deleted
 	}

@@ -41,7 +41,7 @@ func (x *fetch) filter(ctx context.Context, p *fetchPartition, batches []rocketc
 // filterBatch returns a batch with only the matching records, or nil if none matches.
 func (x *fetch) filterBatch(ctx context.Context, p *fetchPartition, b *rocketcore.Found) (message.Batch, error) {
 	wanted, any := make([]bool, 0, b.Batch.Count()), false
-	err := p.partition.store.EachMessage(ctx, b, 0, func(r *message.Record, a *message.Attributes) bool {
+	err := p.partition.store.Decoder().EachMessage(ctx, b, 0, func(r *message.Record, a *message.Attributes) bool {
 		yes := p.copies.Visible(b, r) && (x.recordFilter == nil || x.recordFilter.MatchesRecord(r, a))
 		wanted, any = append(wanted, yes), any || yes
 		return true

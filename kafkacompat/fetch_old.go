@@ -94,7 +94,7 @@ func (x *fetch) convertBatch(ctx context.Context, p *fetchPartition, w *message.
 	if b.Batch.Codec() == message.CodecNone {
 		from = p.from
 	}
-	err := p.partition.store.EachRecord(ctx, b, from, func(r *message.Record, _ bool) bool {
+	err := p.partition.store.Decoder().EachRecord(ctx, b, from, func(r *message.Record, _ bool) bool {
 		if offset := b.BaseOffset + message.Offset(r.OffsetDelta); p.copies.Visible(b, r) {
 			w.Add(offset, r)
 			advances = offset >= p.from

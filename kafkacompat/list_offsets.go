@@ -149,9 +149,9 @@ func (p *partition) offsetFor(
 		offset, err = p.tierOffset(timestamp)
 		return offset, -1, err
 	case maxTimestampOffset:
-		offset, at, ok, err = p.store.OffsetOfMaxTime(ctx, p.queue)
+		offset, at, ok, err = p.store.Search().OffsetOfMaxTime(ctx, p.queue)
 	default:
-		offset, at, ok, err = p.store.OffsetAt(ctx, p.queue, timestamp)
+		offset, at, ok, err = p.store.Search().OffsetAt(ctx, p.queue, timestamp)
 	}
 	if err != nil || !ok {
 		return -1, -1, err
@@ -166,7 +166,7 @@ func (p *partition) offsetFor(
 
 // tierOffset returns the offset for one of the special timestamps of tiered storage, or -1 if there is none.
 func (p *partition) tierOffset(timestamp int64) (message.Offset, error) {
-	t, err := p.store.Tiers(p.queue)
+	t, err := p.store.Tiers().Extent(p.queue)
 	switch {
 	case timestamp == earliestLocal:
 		return t.LocalStart, err
@@ -180,7 +180,8 @@ func (p *partition) tierOffset(timestamp int64) (message.Offset, error) {
 
 // epochOf returns the leader epoch of the record at offset, or the current epoch if there is no such record.
 func (p *partition) epochOf(ctx context.Context, offset message.Offset) int32 {
-	if term, remote := p.store.RemoteTerm(p.queue, offset); remote { // monitoring tools ask often, so read no object
+	// Monitoring tools ask often, so read no object.
+	if term, remote := p.store.Search().RemoteTerm(p.queue, offset); remote {
 		if term == 0 {
 			return -1
 		}

@@ -22,7 +22,7 @@ func (p *partition) offsetsBefore(ctx context.Context, timestamp int64, limit in
 	case latestOffset:
 		offsets = []int64{int64(b.End), int64(b.Start)}
 	default:
-		offset, _, ok, err := p.store.OffsetAt(ctx, p.queue, timestamp)
+		offset, _, ok, err := p.store.Search().OffsetAt(ctx, p.queue, timestamp)
 		if err != nil {
 			return nil, err
 		}

@@ -168,7 +168,7 @@ func (p *partition) checkEpoch(known int32) error {
 // The same holds for an epoch of a deleted topic with the same name: its consumers continue at the start of the new
 // topic. The epochs of a mirrored partition begin with those of its source.
 func (p *partition) endOfEpoch(ctx context.Context, epoch int32) (int32, message.Offset, error) {
-	copied, mirrored := p.store.MirroredEpoch(p.queue, epoch)
+	copied, mirrored := p.store.Search().MirroredEpoch(p.queue, epoch)
 	if mirrored && (copied.Epoch == epoch || copied.End < copied.Until) {
 		return copied.Epoch, copied.End, nil
 	}
@@ -183,7 +183,7 @@ func (p *partition) endOfOwnEpoch(ctx context.Context, epoch int32) (int32, mess
 	bounds, err := p.store.Bounds(p.queue)
 	if requested, ok := p.TermOf(epoch); ok && err == nil {
 		// The shard has terms from before the partition's first record, which are not epochs of the partition.
-		term, end, ok, err := atTerm(ctx, p.store.OffsetAtTerm, p.queue, requested)
+		term, end, ok, err := atTerm(ctx, p.store.Search().OffsetAtTerm, p.queue, requested)
 		if err != nil || ok && end > bounds.Start {
 			return p.EpochAt(term), end, err
 		}
@@ -191,7 +191,7 @@ func (p *partition) endOfOwnEpoch(ctx context.Context, epoch int32) (int32, mess
 	return epoch, bounds.Start, err
 }
 
-// atTerm calls Store.OffsetAtTerm with integers, because the term type belongs to a package below rocketcore.
+// atTerm calls Search.OffsetAtTerm with integers, because the term type belongs to a package below rocketcore.
 func atTerm[T ~uint64](
 	ctx context.Context, find func(context.Context, message.Queue, T) (T, message.Offset, bool, error),
 	q message.Queue, term int64,

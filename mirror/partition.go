@@ -70,7 +70,7 @@ func (p *partition) begin(ctx context.Context) (err error) {
 	if err != nil || bounds.Start == bounds.End {
 		return err
 	}
-	if last, ok := store.MirroredEpoch(p.queue, math.MaxInt32); ok {
+	if last, ok := store.Search().MirroredEpoch(p.queue, math.MaxInt32); ok {
 		p.cursor.Epoch = last.Epoch
 	}
 	if p.placed.Broker == "" {

@@ -28,7 +28,7 @@ func (n *testNode) delayedMessage() (message.Message, rocketcore.Delayed) {
 	}
 	found, err := n.store.ReadDelayed(context.Background(), list[0])
 	must.OK(n.t, err)
-	records, err := n.store.Records(&found)
+	records, err := n.store.Decoder().Records(&found)
 	must.OK(n.t, err)
 	attributes, err := message.DecodeAttributes(found.Attributes)
 	must.OK(n.t, err)

@@ -201,7 +201,7 @@ func TestSendBackOfKafkaRecords(t *testing.T) {
 	got, err := n.store.Read(t.Context(), queueOf(n, "%RETRY%g", 0), 0,
 		rocketcore.ReadOptions{MaxBytes: 1 << 20, MinOne: true})
 	must.OK(t, err)
-	stored, err := n.store.Records(&got.Batches[0])
+	stored, err := n.store.Decoder().Records(&got.Batches[0])
 	must.OK(t, err)
 	r := stored[0]
 	if string(r.Key) != "\xff\x00" || r.Value != nil || len(r.Headers) < 2 ||

@@ -297,27 +297,28 @@ func (g *collector) readAgain(l redelivery) error {
 	found := false
 	for i := range got.Batches {
 		f := &got.Batches[i]
-		err := g.store.EachMessage(g.ctx, f, l.at, func(r *message.Record, attributes *message.Attributes) bool {
-			if f.offset(r) != l.at {
+		err := g.store.Decoder().EachMessage(g.ctx, f, l.at,
+			func(r *message.Record, attributes *message.Attributes) bool {
+				if f.offset(r) != l.at {
+					return false
+				}
+				if found = true; l.exhausted {
+					g.addExhausted(l)
+					return false
+				}
+				switch g.Take(f, r, attributes, l.at, l.deliveryCount) {
+				case Take:
+					g.cmd.Again = state.AppendOffset(g.cmd.Again, l.at)
+					g.countTaken()
+				case Skip:
+					g.cmd.Gone = state.AppendOffset(g.cmd.Gone, l.at)
+				case Full:
+					g.full = true
+				case Withhold:
+					g.out.Withheld, g.full = true, g.Ordered
+				}
 				return false
-			}
-			if found = true; l.exhausted {
-				g.addExhausted(l)
-				return false
-			}
-			switch g.Take(f, r, attributes, l.at, l.deliveryCount) {
-			case Take:
-				g.cmd.Again = state.AppendOffset(g.cmd.Again, l.at)
-				g.countTaken()
-			case Skip:
-				g.cmd.Gone = state.AppendOffset(g.cmd.Gone, l.at)
-			case Full:
-				g.full = true
-			case Withhold:
-				g.out.Withheld, g.full = true, g.Ordered
-			}
-			return false
-		})
+			})
 		if err != nil && !errors.Is(err, ErrUndecodableBatch) {
 			return err
 		}
@@ -396,44 +397,45 @@ func (g *collector) takeNew(got *ReadResult, from message.Offset, capacity *int)
 		if f.IsControl() {
 			continue
 		}
-		err := g.store.EachMessage(g.ctx, f, from, func(r *message.Record, attributes *message.Attributes) bool {
-			at := f.offset(r)
-			if *capacity <= 0 {
-				next, g.full = at, true
-				return false
-			}
-			key := g.orderKey(r)
-			if g.held.Has(key) {
-				g.addNew(at, state.NewKey{Key: key, Waits: true})
-				*capacity--
-				g.full = key == 0
-				if g.full { // nothing overtakes a record without a message group
-					next = at + 1
-				}
-				return !g.full
-			}
-			switch g.Take(f, r, attributes, at, 0) {
-			case Take:
-				g.addNew(at, state.NewKey{Key: key})
-				*capacity--
-				g.countTaken()
-				if g.full {
-					next = at + 1
-				}
-			case Full:
-				next, g.full = at, true
-			case Withhold:
-				g.out.Withheld = true
-				if g.Ordered || g.withheld == maxWithheld || g.taken+g.withheld+1 >= state.MaxAcquired {
+		err := g.store.Decoder().EachMessage(g.ctx, f, from,
+			func(r *message.Record, attributes *message.Attributes) bool {
+				at := f.offset(r)
+				if *capacity <= 0 {
 					next, g.full = at, true
 					return false
 				}
-				g.addNew(at, state.NewKey{Waits: true})
-				*capacity--
-				g.withheld++
-			}
-			return !g.full
-		})
+				key := g.orderKey(r)
+				if g.held.Has(key) {
+					g.addNew(at, state.NewKey{Key: key, Waits: true})
+					*capacity--
+					g.full = key == 0
+					if g.full { // nothing overtakes a record without a message group
+						next = at + 1
+					}
+					return !g.full
+				}
+				switch g.Take(f, r, attributes, at, 0) {
+				case Take:
+					g.addNew(at, state.NewKey{Key: key})
+					*capacity--
+					g.countTaken()
+					if g.full {
+						next = at + 1
+					}
+				case Full:
+					next, g.full = at, true
+				case Withhold:
+					g.out.Withheld = true
+					if g.Ordered || g.withheld == maxWithheld || g.taken+g.withheld+1 >= state.MaxAcquired {
+						next, g.full = at, true
+						return false
+					}
+					g.addNew(at, state.NewKey{Waits: true})
+					*capacity--
+					g.withheld++
+				}
+				return !g.full
+			})
 		if err != nil && !errors.Is(err, ErrUndecodableBatch) {
 			return from, err
 		}

@@ -98,7 +98,8 @@ func (s *Store) compactLoop() {
 
 // Compact runs a round of compaction immediately. It compacts every queue that is due under its policy, highest dirty
 // ratio first. Rounds also run automatically every CleanerOptions.Backoff.
-func (s *Store) Compact(ctx context.Context) error {
+func (x *Compactor) Compact(ctx context.Context) error {
+	s := x.store
 	c := &s.compaction
 	c.round.Lock()
 	defer c.round.Unlock()
@@ -236,7 +237,7 @@ func (s *Store) compactable() (due []dueQueue, failed error) {
 		if policy.Compact == nil {
 			continue
 		}
-		if tiers, _ := s.Tiers(k); tiers.RemoteEnd > 0 { // tiered storage was just disabled
+		if tiers, _ := s.Tiers().Extent(k); tiers.RemoteEnd > 0 { // tiered storage was just disabled
 			continue
 		}
 		err := s.withView(k, func(v *view) error {

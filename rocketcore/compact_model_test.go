@@ -161,7 +161,7 @@ func (w *table) step() {
 	case n < 50:
 		w.write()
 	case n < 70:
-		if err := s.Compact(ctx); err != nil {
+		if err := s.Compactor().Compact(ctx); err != nil {
 			w.t.Errorf("replica %d: %v", id, err)
 		}
 	case n < 80:

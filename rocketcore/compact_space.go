@@ -39,7 +39,7 @@ func (s *Store) pacedRound() {
 	c.running = true
 	c.mu.Unlock()
 	began := time.Now()
-	err := s.Compact(s.ctx)
+	err := s.Compactor().Compact(s.ctx)
 	pause := time.Since(began)
 	if err != nil && s.ctx.Err() == nil {
 		pause += failedRoundPause

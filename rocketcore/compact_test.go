@@ -47,7 +47,7 @@ func readVersions(t testing.TB, s *Store, q message.Queue, from message.Offset, 
 		}
 		for i := range r.Batches {
 			f := &r.Batches[i]
-			err := s.EachRecord(context.Background(), f, from, func(r *message.Record, _ bool) bool {
+			err := s.Decoder().EachRecord(context.Background(), f, from, func(r *message.Record, _ bool) bool {
 				end := "=" + string(r.Value)
 				if r.Value == nil {
 					end = "-"
@@ -88,7 +88,7 @@ func compactedStore(t *testing.T, fs vfs.FS) (*Store, message.Queue, []Appended)
 		at = append(at,
 			mustAppend(t, s, Append{Queue: q, Batch: versions(int64(1000*(i+1)), strings.Fields(fields)...)}))
 	}
-	if err := s.Compact(t.Context()); err != nil {
+	if err := s.Compactor().Compact(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return s, q, at
@@ -115,7 +115,7 @@ func TestCompact(t *testing.T) {
 				t.Errorf("%s, from %d: %s\nwant %s", where, from, got, want)
 			}
 		}
-		c, err := s.Compaction(q)
+		c, err := s.Compactor().Progress(q)
 		if err != nil || c.Until != 8 || c.Left >= c.Written || c.Dirty == 0 || c.Last == 0 || c.Failed != "" {
 			t.Errorf("%s: %+v, %v", where, c, err)
 		}
@@ -129,7 +129,7 @@ func TestCompact(t *testing.T) {
 		for i, want := range []string{"gone gone", "gone", "3:0 3:1 3:2", "6:0", "7:0", "8:0"} {
 			var got []string
 			for n := range strings.Fields(want) {
-				f, ordinal, err := s.Resolve(t.Context(), at[i].Position+message.Position(n))
+				f, ordinal, err := s.Search().Resolve(t.Context(), at[i].Position+message.Position(n))
 				if errors.Is(err, ErrNotFound) {
 					got = append(got, "gone")
 				} else if err != nil {
@@ -150,21 +150,24 @@ func TestCompact(t *testing.T) {
 			recorded int64
 		}{{0, 3, 3000}, {2000, 3, 3000}, {3001, 4, 3001}, {3002, 5, 3002}, {3003, 6, 4000}, {5000, 7, 5000}, {5001, 8,
 			6000}} {
-			if offset, time, ok, err := s.OffsetAt(t.Context(), q, c.time); err != nil || !ok || offset != c.offset ||
+			if offset, time, ok, err := s.Search().OffsetAt(t.Context(), q, c.time); err != nil || !ok ||
+				offset != c.offset ||
 				time != c.recorded {
 				t.Errorf("at %d: offset %d, time %d, %v %v", c.time, offset, time, ok, err)
 			}
 		}
-		if offset, time, ok, err := s.OffsetOfMaxTime(t.Context(), q); err != nil || !ok || offset != 8 ||
+		if offset, time, ok, err := s.Search().OffsetOfMaxTime(t.Context(), q); err != nil || !ok || offset != 8 ||
 			time != 6000 {
 			t.Errorf("greatest time: offset %d, time %d, %v %v", offset, time, ok, err)
 		}
 		for offset, stored := range map[message.Offset]int{0: 2, 2: 2, 4: 2, 6: 3, 7: 4, 8: 5} {
-			if time, ok, err := s.StoredAt(t.Context(), q, offset); err != nil || !ok || time != at[stored].Time {
+			if time, ok, err := s.Search().StoredAt(t.Context(), q, offset); err != nil || !ok ||
+				time != at[stored].Time {
 				t.Errorf("offset %d was stored at %d, %v %v; want %d", offset, time, ok, err, at[stored].Time)
 			}
 		}
-		if offset, ok, err := s.OffsetAtStoreTime(t.Context(), q, at[0].Time); err != nil || !ok || offset != 3 {
+		if offset, ok, err := s.Search().OffsetAtStoreTime(t.Context(), q, at[0].Time); err != nil || !ok ||
+			offset != 3 {
 			t.Errorf("first record since the first append: %d %v %v", offset, ok, err)
 		}
 	})
@@ -174,16 +177,17 @@ func TestCompact(t *testing.T) {
 			t.Fatal(err)
 		}
 		term := got.Batches[0].Term
-		if at, offset, ok, err := s.OffsetAtTerm(t.Context(), q, term); err != nil || !ok || at != term || offset != 9 {
+		if at, offset, ok, err := s.Search().OffsetAtTerm(t.Context(), q, term); err != nil || !ok || at != term ||
+			offset != 9 {
 			t.Errorf("term %d ends at %d of %d, %v %v", term, offset, at, ok, err)
 		}
-		if _, offset, ok, err := s.OffsetAtTerm(t.Context(), q, term-1); err != nil || ok && offset != 3 {
+		if _, offset, ok, err := s.Search().OffsetAtTerm(t.Context(), q, term-1); err != nil || ok && offset != 3 {
 			t.Errorf("term %d ends at %d, %v %v", term-1, offset, ok, err)
 		}
 	})
 	t.Run("keys", func(t *testing.T) {
 		for key, want := range map[string]string{"a": "0:4=3", "b": "0:6=", "c": "0:3=1", "f": "0:8=1", "x": ""} {
-			found, err := s.FindByKey(t.Context(), q.Topic, key, FindOptions{})
+			found, err := s.Search().FindByKey(t.Context(), q.Topic, key, FindOptions{})
 			if err != nil || values(found) != want {
 				t.Errorf("%s: %q, %v; want %q", key, values(found), err, want)
 			}
@@ -201,7 +205,7 @@ func TestCompact(t *testing.T) {
 	if got := strings.Join(readVersions(t, s, q, 4, ReadOptions{MaxBytes: 1 << 20}), " "); got != compactedWant[6:] {
 		t.Errorf("trimmed: %s", got)
 	}
-	if err := s.Compact(t.Context()); err != nil {
+	if err := s.Compactor().Compact(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if got := strings.Join(readVersions(t, s, q, 4, ReadOptions{MaxBytes: 1 << 20}), " "); got != compactedWant[6:] {
@@ -210,7 +214,7 @@ func TestCompact(t *testing.T) {
 	if err := s.DeleteQueues(t.Context(), []message.Queue{q}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Compact(t.Context()); err != nil || len(s.machine.openedFiles().Queues()) > 0 {
+	if err := s.Compactor().Compact(t.Context()); err != nil || len(s.machine.openedFiles().Queues()) > 0 {
 		t.Errorf("files of %v are left, %v", s.machine.openedFiles().Queues(), err)
 	}
 }
@@ -233,7 +237,7 @@ func TestCacheHidesCompactedRecords(t *testing.T) {
 	if got := look(); got != "0:a=1 1:b=1 2:c=1 3:a=2 4:c=2 5:z=1" {
 		t.Fatal(got)
 	}
-	if err := s.Compact(t.Context()); err != nil {
+	if err := s.Compactor().Compact(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -263,7 +267,7 @@ func TestCompactionBounds(t *testing.T) {
 	}
 	want := func(description, want string) {
 		t.Helper()
-		if err := s.Compact(t.Context()); err != nil {
+		if err := s.Compactor().Compact(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got := strings.Join(readVersions(t, s, q, 0, ReadOptions{MaxBytes: 1 << 20}), " "); got != want {
@@ -330,7 +334,8 @@ func TestSpaceIsFreedBesideCompactedQueue(t *testing.T) {
 				// The log drops entries below the older of two checkpoints. Two checkpoints without an entry between
 				// them count as one.
 				must.OK(t,
-					errors.Join(s.machine.index.Settle(t.Context()), s.Compact(t.Context()), s.Log().Checkpoint()))
+					errors.Join(s.machine.index.Settle(t.Context()), s.Compactor().Compact(t.Context()),
+						s.Log().Checkpoint()))
 				mustAppend(t, s, Append{Queue: events, Batch: batchOf(1, "between")})
 				must.OK(t, errors.Join(s.Log().Checkpoint(), s.Retain(t.Context())))
 				view, err := s.Bounds(table)
@@ -369,7 +374,7 @@ func TestCompactAndDelete(t *testing.T) {
 	for i := range 20 {
 		mustAppend(t, s, Append{Queue: q, Batch: versions(s.Now(), fmt.Sprintf("k%d=%0100d", i, i))})
 	}
-	if err := s.Compact(t.Context()); err != nil {
+	if err := s.Compactor().Compact(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	young := s.Now()
@@ -397,12 +402,13 @@ func TestCompactAndDelete(t *testing.T) {
 			t.Errorf("%s: %+v, %v; want start %d", c.name, b, err, c.start)
 		}
 		if c.compacts {
-			if err := s.Compact(t.Context()); err != nil {
+			if err := s.Compactor().Compact(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	if at, ok, err := s.StoredAt(t.Context(), q, 20); err != nil || !ok || at < young+time.Hour.Milliseconds() {
+	if at, ok, err := s.Search().StoredAt(t.Context(), q, 20); err != nil || !ok ||
+		at < young+time.Hour.Milliseconds() {
 		t.Errorf("the first that is left was stored at %d, %v %v", at, ok, err)
 	}
 }
@@ -435,7 +441,8 @@ func TestSnapshotIncludesCompactedFiles(t *testing.T) {
 		for i := range 300 {
 			write(fmt.Sprintf("k%d=%01000d", i%10, i))
 		}
-		if err := errors.Join(leader.machine.index.Settle(ctx), leader.Compact(ctx), leader.Log().Checkpoint(),
+		if err := errors.Join(leader.machine.index.Settle(ctx), leader.Compactor().Compact(ctx),
+			leader.Log().Checkpoint(),
 			leader.Log().Checkpoint(), leader.Retain(ctx)); err != nil {
 			t.Fatal(err)
 		}
@@ -458,7 +465,7 @@ func TestSnapshotIncludesCompactedFiles(t *testing.T) {
 			!slices.Equal(got, want) {
 			t.Errorf("the new replica has %d records, the leader %d", len(got), len(want))
 		}
-		if err := late.Compact(ctx); err != nil {
+		if err := late.Compactor().Compact(ctx); err != nil {
 			t.Fatal(err)
 		}
 		// The last record of the first writes was still in the log.
@@ -512,7 +519,8 @@ func TestCompactionPowerLoss(t *testing.T) {
 	}
 	// Unneeded segments are dropped in the same step.
 	compact := func(s *Store) error {
-		return errors.Join(s.machine.index.Settle(t.Context()), s.Compact(t.Context()), s.Log().Checkpoint(),
+		return errors.Join(s.machine.index.Settle(t.Context()), s.Compactor().Compact(t.Context()),
+			s.Log().Checkpoint(),
 			s.Retain(t.Context()))
 	}
 	for _, n := range []int{30, 20} { // the second round starts with existing files

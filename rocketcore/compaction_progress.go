@@ -6,7 +6,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Compaction is the compaction progress of a queue on this replica. Each replica compacts independently.
+// Progress is the compaction progress of a queue on this replica. Each replica compacts independently.
 type Compaction struct {
 	// Until is the offset below which the queue is compacted, or 0 if it never was.
 	Until message.Offset
@@ -20,7 +20,8 @@ type Compaction struct {
 }
 
 // Compaction returns the compaction progress of a queue. Errors: ErrUnknownQueue.
-func (s *Store) Compaction(q message.Queue) (Compaction, error) {
+func (x *Compactor) Progress(q message.Queue) (Compaction, error) {
+	s := x.store
 	v, err := s.machine.view(q)
 	if err != nil {
 		return Compaction{}, err
@@ -49,7 +50,8 @@ type Backlog struct {
 
 // Backlog returns the backlog as of the last check, which runs every CleanerOptions.Backoff. ok is false if the queue
 // is not compacted or has not been checked.
-func (s *Store) Backlog(q message.Queue) (b Backlog, ok bool) {
+func (x *Compactor) Backlog(q message.Queue) (b Backlog, ok bool) {
+	s := x.store
 	v, err := s.machine.view(q)
 	if err != nil {
 		return Backlog{}, false
@@ -69,7 +71,8 @@ type Backlogs struct {
 }
 
 // Backlogs returns the compaction backlog of this replica.
-func (s *Store) Backlogs() Backlogs {
+func (x *Compactor) Backlogs() Backlogs {
+	s := x.store
 	c := &s.compaction
 	c.mu.Lock()
 	defer c.mu.Unlock()

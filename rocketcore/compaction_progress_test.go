@@ -37,7 +37,7 @@ func TestBacklog(t *testing.T) {
 			t.Fatal(err)
 		}
 		written = append(written, b.Written)
-		if err := s.Compact(t.Context()); err != nil {
+		if err := s.Compactor().Compact(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		upTo := func(batches int) int64 {
@@ -46,20 +46,20 @@ func TestBacklog(t *testing.T) {
 			}
 			return written[batches-1]
 		}
-		got, ok := s.Backlog(q)
+		got, ok := s.Compactor().Backlog(q)
 		if want := upTo(step.written) - upTo(step.waiting); !ok || got.Bytes != want || (got.Ratio > 0) != (want > 0) ||
 			(got.Ratio > 0 && got.Ratio < 1) != step.left {
 			t.Errorf("%s: %+v, %v; want %d bytes", step.name, got, ok, want)
 		}
-		if all := s.Backlogs(); all.Ratio != got.Ratio || all.Failed != 0 || all.LastCheck.IsZero() {
+		if all := s.Compactor().Backlogs(); all.Ratio != got.Ratio || all.Failed != 0 || all.LastCheck.IsZero() {
 			t.Errorf("%s: %+v", step.name, all)
 		}
 	}
 	policy.Compact = nil
-	if err := s.Compact(t.Context()); err != nil {
+	if err := s.Compactor().Compact(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got, ok := s.Backlog(q); ok {
+	if got, ok := s.Compactor().Backlog(q); ok {
 		t.Errorf("of a queue that is not compacted any more: %+v", got)
 	}
 }

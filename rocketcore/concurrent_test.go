@@ -62,9 +62,9 @@ func TestConcurrentUse(t *testing.T) {
 		if err != nil || b.End == 0 {
 			return err
 		}
-		_, _, _, err = s.OffsetAt(t.Context(), q, b.MaxTime-int64(i%100))
-		_, _, _, err2 := s.OffsetOfMaxTime(t.Context(), q)
-		_, _, err3 := s.OffsetAtStoreTime(t.Context(), q, time.Now().UnixMilli()-int64(i%200))
+		_, _, _, err = s.Search().OffsetAt(t.Context(), q, b.MaxTime-int64(i%100))
+		_, _, _, err2 := s.Search().OffsetOfMaxTime(t.Context(), q)
+		_, _, err3 := s.Search().OffsetAtStoreTime(t.Context(), q, time.Now().UnixMilli()-int64(i%200))
 		return errors.Join(err, err2, err3)
 	})
 	repeat(func(i int) error {
@@ -116,7 +116,7 @@ func readRecords(t *testing.T, ctx context.Context, s *Store, q message.Queue, n
 			return
 		}
 		for i := range r.Batches {
-			records, err := s.Records(&r.Batches[i])
+			records, err := s.Decoder().Records(&r.Batches[i])
 			if err != nil || r.Batches[i].BaseOffset != from {
 				t.Errorf("%s has %d at %d: %v", q, r.Batches[i].BaseOffset, from, err)
 				return

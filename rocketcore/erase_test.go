@@ -111,7 +111,7 @@ func TestTrimmedRecordsLeaveCompactedFile(t *testing.T) {
 		for _, key := range []string{"secret", "a", "b"} {
 			mustAppend(w, s, Append{Queue: q, Batch: batchWithKeys(0, keyed(key, "", "", key))})
 		}
-		must.OK(w, s.Compact(w.Context()))
+		must.OK(w, s.Compactor().Compact(w.Context()))
 		bubble.Sleep(time.Hour)
 		if found := search.Files(w, fs, "shard", "secret"); len(found) != 1 {
 			w.Fatalf("before the trim, the record is in %v", found)

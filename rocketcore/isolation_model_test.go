@@ -145,7 +145,7 @@ func (w *transactionModel) step() {
 	case n < 80:
 		w.check(s)
 	case n < 85:
-		if err := s.Compact(context.Background()); err != nil {
+		if err := s.Compactor().Compact(context.Background()); err != nil {
 			w.t.Errorf("replica %d: %v", id, err)
 		}
 	case n < 88:
@@ -434,7 +434,7 @@ func (w *transactionModel) shown(s *Store, r *ReadResult, from message.Offset) m
 		if transactional && aborted[id] {
 			continue
 		}
-		err := s.EachRecord(context.Background(), f, from, func(record *message.Record, _ bool) bool {
+		err := s.Decoder().EachRecord(context.Background(), f, from, func(record *message.Record, _ bool) bool {
 			offset := f.offset(record)
 			if e := &w.written[f.Queue][offset]; string(record.Key) != e.key ||
 				string(record.Value[:len(e.value)+1]) != e.value+" " {
@@ -492,12 +492,13 @@ func (w *transactionModel) checkOne(s *Store, q message.Queue, b Bounds, compact
 		return
 	}
 	hidden := e.of != nil && (e.of.aborted || offset >= b.Stable)
-	if f, ordinal, err := s.Lookup(context.Background(), e.at); hidden != errors.Is(err, ErrNotFound) && !compacted ||
+	if f, ordinal, err := s.Search().Lookup(context.Background(), e.at); hidden != errors.Is(err, ErrNotFound) &&
+		!compacted ||
 		err == nil && f.BaseOffset+message.Offset(ordinal) != offset {
 		w.t.Fatalf("replica %d, queue %s, offset %d, hidden %t: %d, %v", s.cfg.Replica, q, offset, hidden, f.BaseOffset,
 			err)
 	}
-	found, err := s.FindByKey(context.Background(), q.Topic, e.key, FindOptions{Max: 1024})
+	found, err := s.Search().FindByKey(context.Background(), q.Topic, e.key, FindOptions{Max: 1024})
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -15,7 +15,8 @@ import (
 
 // Lookup finds the batch that holds the committed record at p, and the record's ordinal in the batch as originally
 // stored. The record's offset is the batch's base offset plus the ordinal. Errors: ErrNotFound, ErrCorrupt, ErrRemote.
-func (s *Store) Lookup(ctx context.Context, p message.Position) (f Found, ordinal int, err error) {
+func (x *Search) Lookup(ctx context.Context, p message.Position) (f Found, ordinal int, err error) {
+	s := x.store
 	if f, ordinal, err = s.lookupLocal(ctx, p); errors.Is(err, ErrNotFound) {
 		return s.lookupRemote(ctx, p, false)
 	}
@@ -124,7 +125,8 @@ func (s *Store) entryAt(v *view, segment uint64, p message.Position) (batchLocat
 // Resolve is Lookup for positions returned to producers. It also finds batches that had no offset when they were
 // stored: a waiting delayed batch or transactional message (with BaseOffset -1), or its location in the queue if it has
 // been delivered. Recalled, rolled-back and deleted batches are not found.
-func (s *Store) Resolve(ctx context.Context, p message.Position) (f Found, ordinal int, err error) {
+func (x *Search) Resolve(ctx context.Context, p message.Position) (f Found, ordinal int, err error) {
+	s := x.store
 	if f, ordinal, err = s.resolveLocal(ctx, p); errors.Is(err, ErrNotFound) {
 		return s.lookupRemote(ctx, p, true)
 	}
@@ -158,7 +160,7 @@ func (s *Store) resolveLocal(ctx context.Context, p message.Position) (f Found, 
 	if other != nil || !ok {
 		return Found{}, 0, cmp.Or(ctx.Err(), errors.Join(other, err))
 	}
-	return s.Lookup(ctx, at+message.Position(ordinal))
+	return s.Search().Lookup(ctx, at+message.Position(ordinal))
 }
 
 // hiddenAt finds the hidden batch (one without offsets) that holds the record at p, and its target queue.

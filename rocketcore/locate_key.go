@@ -55,12 +55,14 @@ func (m *Match) Position() message.Position {
 // applied on this replica at the time of the call, and waits until their keys are indexed or ctx is done.
 //
 // Errors: ctx's error, ErrClosed, ErrFailed, and ErrCorrupt or ErrRemote if a candidate is unreadable.
-func (s *Store) FindByKey(ctx context.Context, topic message.TopicID, key string, o FindOptions) ([]Match, error) {
+func (x *Search) FindByKey(ctx context.Context, topic message.TopicID, key string, o FindOptions) ([]Match, error) {
+	s := x.store
 	return s.find(ctx, topic, key, false, o)
 }
 
 // FindByUniqueID is FindByKey restricted to the message IDs that RocketMQ clients assign (UNIQ_KEY).
-func (s *Store) FindByUniqueID(ctx context.Context, topic message.TopicID, id string, o FindOptions) ([]Match, error) {
+func (x *Search) FindByUniqueID(ctx context.Context, topic message.TopicID, id string, o FindOptions) ([]Match, error) {
+	s := x.store
 	return s.find(ctx, topic, id, true, o)
 }
 
@@ -242,7 +244,7 @@ func (f *finder) batch(v *view, b *Found) (more bool, err error) {
 	var own []Match
 	around := *b
 	around.Batch, around.Attributes = nil, bytes.Clone(b.Attributes)
-	err = f.store.EachRecord(f.ctx, b, v.start, func(r *message.Record, lasting bool) bool {
+	err = f.store.Decoder().EachRecord(f.ctx, b, v.start, func(r *message.Record, lasting bool) bool {
 		if !r.HasKey(f.key, f.unique) {
 			return true
 		}

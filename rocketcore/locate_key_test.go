@@ -51,9 +51,9 @@ func values(found []Match) string {
 
 func mustFind(t testing.TB, s *Store, topic byte, key string, unique bool, o FindOptions) []Match {
 	t.Helper()
-	find := s.FindByKey
+	find := s.Search().FindByKey
 	if unique {
-		find = s.FindByUniqueID
+		find = s.Search().FindByUniqueID
 	}
 	found, err := find(testContext(t), message.TopicID{topic}, key, o)
 	if err != nil {
@@ -129,7 +129,7 @@ func TestFindByKey(t *testing.T) {
 	}
 	canceled, cancel := context.WithCancel(ctx)
 	cancel()
-	if _, err := s.FindByKey(canceled, message.TopicID{1}, "order-1", FindOptions{}); !errors.Is(err,
+	if _, err := s.Search().FindByKey(canceled, message.TopicID{1}, "order-1", FindOptions{}); !errors.Is(err,
 		context.Canceled) {
 		t.Errorf("canceled: %v", err)
 	}

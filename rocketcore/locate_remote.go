@@ -155,7 +155,8 @@ func (s *Store) offsetAtRemoteTerm(
 
 // RemoteTerm returns the term in which an evicted record was stored, without reading it, or 0 if it was mirrored.
 // remote is false if the record is not evicted.
-func (s *Store) RemoteTerm(q message.Queue, offset message.Offset) (term raftlog.Term, remote bool) {
+func (x *Search) RemoteTerm(q message.Queue, offset message.Offset) (term raftlog.Term, remote bool) {
+	s := x.store
 	v, _ := s.machine.view(q)
 	r := v.rangeAt(offset)
 	if r == nil || offset < v.mirrored {
@@ -244,7 +245,7 @@ func (s *Store) lookupInRange(
 		return Found{}, 0, ErrNotFound
 	}
 	if f.Batch.Count() < f.Count { // thinned
-		records, err := s.Records(&f)
+		records, err := s.Decoder().Records(&f)
 		if err == nil &&
 			!slices.ContainsFunc(records, func(r message.Record) bool { return int(r.OffsetDelta) == ordinal }) {
 			return Found{}, 0, ErrNotFound

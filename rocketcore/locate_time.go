@@ -18,9 +18,10 @@ const maxDecodedBatches = 32
 
 // OffsetAt returns the offset and timestamp of the first record, in offset order, whose timestamp is at or after timeMs
 // (Kafka's ListOffsets). ok is false if there is none. It decodes batches.
-func (s *Store) OffsetAt(
+func (x *Search) OffsetAt(
 	ctx context.Context, q message.Queue, timeMs int64,
 ) (offset message.Offset, time int64, ok bool, err error) {
+	s := x.store
 	err = s.withView(q, func(v *view) (err error) {
 		offset, time, ok, err = s.offsetAt(ctx, v, timeMs)
 		return err
@@ -94,9 +95,10 @@ func recordSince(v *view, f *Found, maxTime, timeMs int64) (message.Offset, int6
 }
 
 // OffsetOfMaxTime finds the first retained record with the highest timestamp (ListOffsets -3).
-func (s *Store) OffsetOfMaxTime(
+func (x *Search) OffsetOfMaxTime(
 	ctx context.Context, q message.Queue,
 ) (offset message.Offset, time int64, ok bool, err error) {
+	s := x.store
 	err = s.withView(q, func(v *view) (err error) {
 		offset, time, ok, err = s.offsetOfMaxTime(ctx, v)
 		return err
@@ -176,9 +178,10 @@ func maxTimeIn(v *view, f *Found) int64 {
 
 // OffsetAtStoreTime finds the first record stored at or after timeMs in log time (RocketMQ's
 // SEARCH_OFFSET_BY_TIMESTAMP). If there is no such committed record, it returns the last stable offset and false.
-func (s *Store) OffsetAtStoreTime(
+func (x *Search) OffsetAtStoreTime(
 	ctx context.Context, q message.Queue, timeMs int64,
 ) (offset message.Offset, ok bool, err error) {
+	s := x.store
 	err = s.withView(q, func(v *view) (err error) {
 		if offset, ok, err = s.offsetAtStoreTime(ctx, v, timeMs); offset >= v.stable {
 			offset, ok = v.stable, false
@@ -245,7 +248,10 @@ func (s *Store) storedSince(timeMs int64) (logLocation, bool, error) {
 
 // StoredAt returns the log time in ms at which the record at an offset, or the next retained record, was stored. ok is
 // false if there is none. It never waits for the object store: the time of a remote record is interpolated.
-func (s *Store) StoredAt(ctx context.Context, q message.Queue, offset message.Offset) (time int64, ok bool, err error) {
+func (x *Search) StoredAt(
+	ctx context.Context, q message.Queue, offset message.Offset,
+) (time int64, ok bool, err error) {
+	s := x.store
 	err = s.withView(q, func(v *view) (err error) {
 		time, ok, err = s.storedAt(ctx, v, max(offset, v.start))
 		return err
@@ -322,9 +328,10 @@ func (s *Store) offsetAtIndex(v *view, sequence, entry uint64) (message.Offset, 
 
 // OffsetAtTerm implements Kafka's OffsetForLeaderEpoch. It returns the highest term at or below term in which the shard
 // was written to, and the queue's first offset after that term. ok is false if the retained log begins later.
-func (s *Store) OffsetAtTerm(
+func (x *Search) OffsetAtTerm(
 	ctx context.Context, q message.Queue, term raftlog.Term,
 ) (at raftlog.Term, offset message.Offset, ok bool, err error) {
+	s := x.store
 	err = s.withView(q, func(v *view) (err error) {
 		at, offset, ok, err = s.offsetAtTerm(ctx, v, term)
 		return err
@@ -401,7 +408,8 @@ func (s *Store) loggedBefore(v *view, offset message.Offset) (int64, error) {
 }
 
 // FirstTime returns the log time in ms of the first retained entry, or 0 if there is none.
-func (s *Store) FirstTime() (int64, error) {
+func (x *Search) FirstTime() (int64, error) {
+	s := x.store
 	for _, l := range s.machine.index.Leaves() {
 		entry, ok, err := l.FirstAt(math.MinInt64)
 		if err == nil && ok {

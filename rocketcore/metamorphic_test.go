@@ -424,12 +424,12 @@ func (w *world) checkTimes(k message.Queue, q *modelQueue) {
 	for range 3 {
 		time := int64(modelNow - w.faultRNG.IntN(3*3600_000))
 		want, wantOK := first(time)
-		offset, got, ok, err := w.store.OffsetAt(context.Background(), k, time)
+		offset, got, ok, err := w.store.Search().OffsetAt(context.Background(), k, time)
 		if err != nil || ok != wantOK || ok && (offset != want.offset || got != want.time) {
 			w.t.Fatalf("offset of %s at %d: %d %d %t %v, want %+v %t", k, time, offset, got, ok, err, want, wantOK)
 		}
 	}
-	offset, got, ok, err := w.store.OffsetOfMaxTime(context.Background(), k)
+	offset, got, ok, err := w.store.Search().OffsetOfMaxTime(context.Background(), k)
 	if err != nil || ok != (len(all) > 0) {
 		w.t.Fatalf("offset of the greatest time of %s: %t %v", k, ok, err)
 	}
@@ -454,7 +454,7 @@ func (w *world) checkStoreTime(k message.Queue, q *modelQueue) {
 		if i >= 0 {
 			want = max(live[i].base, q.start)
 		}
-		got, ok, err := w.store.OffsetAtStoreTime(context.Background(), k, time)
+		got, ok, err := w.store.Search().OffsetAtStoreTime(context.Background(), k, time)
 		if err != nil || got != want || ok != (i >= 0) {
 			w.t.Fatalf("offset of %s at store time %d: %d %t %v, want %d", k, time, got, ok, err, want)
 		}
@@ -468,7 +468,7 @@ func (w *world) checkPositions(k message.Queue, q *modelQueue) {
 	}
 	b := q.batches[w.faultRNG.IntN(len(q.batches))]
 	i := w.faultRNG.IntN(len(b.times))
-	f, ordinal, err := w.store.Lookup(context.Background(), b.position+message.Position(i))
+	f, ordinal, err := w.store.Search().Lookup(context.Background(), b.position+message.Position(i))
 	if b.base+message.Offset(i) < q.start {
 		if !errors.Is(err, ErrNotFound) {
 			w.t.Fatalf("record %d of %s, below its start, is found: %v", b.base, k, err)

@@ -99,13 +99,13 @@ func TestMirrorKeepsOffsets(t *testing.T) {
 		}
 		check("after packing")
 
-		first, _ := s.MirroredEpoch(q, 0)
-		last, _ := s.MirroredEpoch(q, 99)
+		first, _ := s.Search().MirroredEpoch(q, 0)
+		last, _ := s.Search().MirroredEpoch(q, 99)
 		if first.End != mirrorStart+50*8+51*700_000 || last != (EpochEnd{5, w.End(), w.End()}) {
 			t.Errorf("the first epoch is %+v, the last %+v", first, last)
 		}
 
-		must.OK(t, s.Compact(t.Context()))
+		must.OK(t, s.Compactor().Compact(t.Context()))
 		want = slices.DeleteFunc(want, func(r string) bool { return strings.HasSuffix(r, ":=t") }) // no key
 		check("after compaction")
 		verifyFiles(t, s)
@@ -181,12 +181,12 @@ func TestMirrorKeepsStoreTimes(t *testing.T) {
 		mustAppend(t, s, Append{Queue: q, Batch: batchOf(1, "own")})
 		for i := range int64(21) {
 			want := min(message.Offset(10*i), 192)
-			at, ok, err := s.OffsetAtStoreTime(ctx, q, began+i*hour-hour+1)
+			at, ok, err := s.Search().OffsetAtStoreTime(ctx, q, began+i*hour-hour+1)
 			if at != want || !ok || err != nil {
 				t.Errorf("hour %d is at offset %d, want %d: %v, %v", i, at, want, ok, err)
 			}
 		}
-		if at, _, err := s.StoredAt(ctx, q, 35); at != began+4*hour || err != nil {
+		if at, _, err := s.Search().StoredAt(ctx, q, 35); at != began+4*hour || err != nil {
 			t.Errorf("offset 35 was stored %d ms after the first: %v", at-began, err)
 		}
 		must.OK(t, s.Retain(ctx))

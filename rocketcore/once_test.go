@@ -48,7 +48,7 @@ func TestAppendOnce(t *testing.T) {
 					t.Fatalf("after a restart: %+v", again)
 				}
 			}
-			if f, n, err := s.Lookup(t.Context(), first.Position); err != nil || n != 0 ||
+			if f, n, err := s.Search().Lookup(t.Context(), first.Position); err != nil || n != 0 ||
 				f.BaseOffset != first.BaseOffset {
 				t.Fatalf("position %v: offset %d, %v", first.Position, f.BaseOffset, err)
 			}

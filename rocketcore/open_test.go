@@ -96,7 +96,7 @@ func readAll(t testing.TB, s *Store, q message.Queue, from message.Offset) []str
 		}
 		for i := range r.Batches {
 			f := &r.Batches[i]
-			records, err := s.Records(f)
+			records, err := s.Decoder().Records(f)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -144,7 +144,7 @@ func TestAppendAndRead(t *testing.T) {
 	if got := strings.Join(readAll(t, s, q, 1), " "); got != "1=b 2=c" {
 		t.Errorf("read %q", got)
 	}
-	found, ordinal, err := s.Lookup(t.Context(), first.Position+1)
+	found, ordinal, err := s.Search().Lookup(t.Context(), first.Position+1)
 	if err != nil || ordinal != 1 || found.BaseOffset != 0 {
 		t.Errorf("lookup: %+v %d %v", found, ordinal, err)
 	}

@@ -166,7 +166,7 @@ func TestPacksFreeTheLog(t *testing.T) {
 		found := func() {
 			t.Helper()
 			wantValues(t, s, q, "0=kept", "1=near")
-			if f, _, err := s.Lookup(t.Context(), kept.Position); err != nil || f.BaseOffset != 0 {
+			if f, _, err := s.Search().Lookup(t.Context(), kept.Position); err != nil || f.BaseOffset != 0 {
 				t.Errorf("by position: %+v, %v", f, err)
 			}
 			if got := values(mustFind(t, s, 1, "order-1", false, FindOptions{})); got != "0:0=kept" {
@@ -219,7 +219,7 @@ func TestReadWhilePacking(t *testing.T) {
 				case <-done:
 					return
 				case p := <-positions:
-					if _, _, err := s.Lookup(t.Context(), p); err != nil && !errors.Is(err, ErrNotFound) {
+					if _, _, err := s.Search().Lookup(t.Context(), p); err != nil && !errors.Is(err, ErrNotFound) {
 						t.Errorf("position %s: %v", p, err)
 					}
 				default:

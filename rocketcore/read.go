@@ -29,7 +29,7 @@ type ReadOptions struct {
 	// Want, if set, selects batches by tag hash; known is false if the batch must be decoded to find its tags. Other
 	// batches are skipped without a disk read, and Next moves past them.
 	Want func(tagHash int64, known bool) bool
-	// Records indicates that the caller uses only records and attributes, through Store.EachRecord or EachMessage. A
+	// Records indicates that the caller uses only records and attributes, through Decoder.EachRecord or EachMessage. A
 	// batch whose decoded records are cached is then not read again, and is returned without Batch and Attributes.
 	// Otherwise a consumer that takes thirty messages at a time from a batch of thousands would read it a hundred
 	// times.
@@ -63,7 +63,7 @@ type ReadResult struct {
 }
 
 // Release returns the memory of Batches to the pool. Calling it is optional. Afterwards, the batches and their
-// attributes must not be used; records returned by Store.Records stay valid.
+// attributes must not be used; records returned by Decoder.Records stay valid.
 func (r *ReadResult) Release() {
 	if r.memory != nil {
 		r.memory.release()

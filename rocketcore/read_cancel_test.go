@@ -71,11 +71,11 @@ func testStalledReads(t *testing.T, fs *vfs.Fault, s *Store, q message.Queue, at
 		return err
 	})
 	testStalledRead(t, fs, "Resolve", func(ctx context.Context) error {
-		_, _, err := s.Resolve(ctx, at.Position)
+		_, _, err := s.Search().Resolve(ctx, at.Position)
 		return err
 	})
 	testStalledRead(t, fs, "OffsetAt", func(ctx context.Context) error {
-		_, _, _, err := s.OffsetAt(ctx, q, 0)
+		_, _, _, err := s.Search().OffsetAt(ctx, q, 0)
 		return err
 	})
 }
@@ -115,7 +115,7 @@ func TestStalledCompactedReadIsCancelled(t *testing.T) {
 			return err
 		})
 		testStalledRead(t, fs, "StoredAt", func(ctx context.Context) error {
-			_, _, err := s.StoredAt(ctx, q, at[2].BaseOffset)
+			_, _, err := s.Search().StoredAt(ctx, q, at[2].BaseOffset)
 			return err
 		})
 	})

@@ -235,7 +235,7 @@ func (s *Store) lookupInFiles(ctx context.Context, p message.Position) (f Found,
 		if f, err = l.compacted(b); err != nil {
 			return Found{}, 0, false, err
 		}
-		records, err := s.Records(&f)
+		records, err := s.Decoder().Records(&f)
 		if err == nil &&
 			!slices.ContainsFunc(records, func(r message.Record) bool { return int(r.OffsetDelta) == ordinal }) {
 			break // superseded by a later record

@@ -41,7 +41,8 @@ type EpochEnd struct {
 }
 
 // MirroredEpoch returns the source's highest leader epoch at or below the given one. ok is false if there is none.
-func (s *Store) MirroredEpoch(q message.Queue, epoch int32) (e EpochEnd, ok bool) {
+func (x *Search) MirroredEpoch(q message.Queue, epoch int32) (e EpochEnd, ok bool) {
+	s := x.store
 	s.machine.mu.RLock()
 	defer s.machine.mu.RUnlock()
 	st := s.machine.state

@@ -177,7 +177,7 @@ func TestLookup(t *testing.T) {
 	last := r.Batches[9].Position
 	for _, f := range r.Batches {
 		for i := range f.Count {
-			got, ordinal, err := s.Lookup(t.Context(), f.Position+message.Position(i))
+			got, ordinal, err := s.Search().Lookup(t.Context(), f.Position+message.Position(i))
 			if err != nil || ordinal != i || got.BaseOffset != f.BaseOffset || got.Queue != q {
 				t.Errorf("%s: %+v %d %v", f.Position, got, ordinal, err)
 			}
@@ -185,17 +185,17 @@ func TestLookup(t *testing.T) {
 	}
 	for _, p := range []message.Position{-1, 0, 5, last + 2, message.NewPosition(1<<40, 0),
 		message.NewPosition(last.Index()+1000, 0)} {
-		if _, _, err := s.Lookup(t.Context(), p); !errors.Is(err, ErrNotFound) {
+		if _, _, err := s.Search().Lookup(t.Context(), p); !errors.Is(err, ErrNotFound) {
 			t.Errorf("%s: %v", p, err)
 		}
 	}
 	if _, err := s.Trim(testContext(t), q, 3); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := s.Lookup(t.Context(), r.Batches[1].Position); !errors.Is(err, ErrNotFound) {
+	if _, _, err := s.Search().Lookup(t.Context(), r.Batches[1].Position); !errors.Is(err, ErrNotFound) {
 		t.Errorf("below the start: %v", err)
 	}
-	if _, ordinal, err := s.Lookup(t.Context(), r.Batches[1].Position+1); err != nil || ordinal != 1 {
+	if _, ordinal, err := s.Search().Lookup(t.Context(), r.Batches[1].Position+1); err != nil || ordinal != 1 {
 		t.Errorf("the start itself: %d %v", ordinal, err)
 	}
 }
@@ -218,7 +218,7 @@ func TestOffsetAtTerm(t *testing.T) {
 	}{
 		{first - 1, 0, 0, false}, {first, first, 20, true}, {second, second, 21, true}, {second + 9, second, 21, true},
 	} {
-		term, offset, ok, err := s.OffsetAtTerm(t.Context(), q, c.term)
+		term, offset, ok, err := s.Search().OffsetAtTerm(t.Context(), q, c.term)
 		if err != nil || term != c.want || offset != c.offset || ok != c.ok {
 			t.Errorf("term %d: %d %d %t %v, want %d %d", c.term, term, offset, ok, err, c.want, c.offset)
 		}

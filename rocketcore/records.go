@@ -33,9 +33,10 @@ const (
 //
 // ErrUndecodableBatch means that the batch can never be decoded; it wraps the cause, message.ErrExpansion or
 // message.ErrInvalidRecord. The error is cached, so repeated calls are cheap.
-func (s *Store) EachRecord(
+func (x *Decoder) EachRecord(
 	ctx context.Context, f *Found, from message.Offset, do func(r *message.Record, lasting bool) bool,
 ) error {
+	s := x.store
 	kept, err := s.decode(ctx, f)
 	if errors.Is(err, message.ErrExpansion) && !errors.Is(err, ErrUndecodableBatch) {
 		return s.eachOfLarge(ctx, f, from, do)
@@ -58,9 +59,10 @@ const inPlaceBytes = 64 << 10
 
 // EachMessage is EachRecord for callers that retain nothing. It passes each record with its RocketMQ attributes, which
 // are nil for Kafka records. Both are valid only during do.
-func (s *Store) EachMessage(
+func (x *Decoder) EachMessage(
 	ctx context.Context, f *Found, from message.Offset, do func(r *message.Record, encoded *message.Attributes) bool,
 ) error {
+	s := x.store
 	if f.kept == nil && len(f.Batch) <= inPlaceBytes && f.Batch.Codec() == message.CodecNone {
 		return s.eachInPlace(f, from, do)
 	}
@@ -68,7 +70,10 @@ func (s *Store) EachMessage(
 	if err != nil {
 		return err
 	}
-	return s.EachRecord(ctx, f, from, func(r *message.Record, _ bool) bool { return do(r, r.Attributes(attributes)) })
+	return s.Decoder().EachRecord(ctx, f, from, func(r *message.Record, _ bool) bool {
+		return do(r,
+			r.Attributes(attributes))
+	})
 }
 
 // attributes returns the attributes of a batch's records. They are shared and read-only.
@@ -223,7 +228,8 @@ func (s *Store) markUndecodable(f *Found, cause error) error {
 
 // Records returns all records of a batch, like EachRecord. They are shared and read-only, except that the records of a
 // batch too large to cache are copied for the caller.
-func (s *Store) Records(f *Found) ([]message.Record, error) {
+func (x *Decoder) Records(f *Found) ([]message.Record, error) {
+	s := x.store
 	kept, err := s.decode(context.Background(), f)
 	if err == nil {
 		return kept.records, nil

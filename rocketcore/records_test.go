@@ -24,12 +24,12 @@ func TestRecordsAreCached(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := &r.Batches[3]
-	one, err := s.Records(f)
+	one, err := s.Decoder().Records(f)
 	if err != nil {
 		t.Fatal(err)
 	}
 	clear(f.Batch) // the cache must not share the caller's copy
-	two, err := s.Records(f)
+	two, err := s.Decoder().Records(f)
 	if err != nil || &one[0] != &two[0] || string(two[0].Value) != "v3" {
 		t.Errorf("%q, %v", two[0].Value, err)
 	}
@@ -65,7 +65,7 @@ func TestReadOfRecordsInMemory(t *testing.T) {
 		return r.Batches
 	}
 	first := read(true)
-	want, err := s.Records(&first[0])
+	want, err := s.Decoder().Records(&first[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestReadOfRecordsInMemory(t *testing.T) {
 		if inMemory := len(f.Batch) == 0; inMemory != (i == 0) {
 			t.Errorf("batch %d comes without its bytes: %t", i, inMemory)
 		}
-		if got, err := s.Records(&f); err != nil || i == 0 && &got[0] != &want[0] ||
+		if got, err := s.Decoder().Records(&f); err != nil || i == 0 && &got[0] != &want[0] ||
 			string(got[0].Value) != fmt.Sprint("v", i+3) {
 			t.Errorf("batch %d: %q, %v", i, got[0].Value, err)
 		}
@@ -97,7 +97,7 @@ func found(p message.Position, b message.Batch) *Found {
 func eachValue(t *testing.T, s *Store, f *Found, from message.Offset, limit int) ([]string, error) {
 	t.Helper()
 	var got []string
-	err := s.EachRecord(testContext(t), f, from, func(r *message.Record, lasting bool) bool {
+	err := s.Decoder().EachRecord(testContext(t), f, from, func(r *message.Record, lasting bool) bool {
 		v := string(r.Value[:min(len(r.Value), 2)])
 		if !lasting {
 			v += "*"
@@ -139,7 +139,7 @@ func TestEachRecord(t *testing.T) {
 					t.Errorf("the first two: %v, %v", got, err)
 				}
 			}
-			records, err := s.Records(f)
+			records, err := s.Decoder().Records(f)
 			if err != nil || len(records) != 5 || string(records[4].Key) != "k" {
 				t.Errorf("%d records, %v", len(records), err)
 			}
@@ -168,13 +168,14 @@ func TestEachMessage(t *testing.T) {
 				f := found(next, message.Build(records, message.BuildOptions{Codec: codec}))
 				f.Attributes = encoded
 				got := ""
-				err := s.EachMessage(t.Context(), f, 101, func(r *message.Record, encoded *message.Attributes) bool {
-					got += string(r.Value[:1]) + string(r.Headers[0].Value)
-					if encoded != nil {
-						got += fmt.Sprint(encoded.Flag)
-					}
-					return true
-				})
+				err := s.Decoder().EachMessage(t.Context(), f, 101,
+					func(r *message.Record, encoded *message.Attributes) bool {
+						got += string(r.Value[:1]) + string(r.Headers[0].Value)
+						if encoded != nil {
+							got += fmt.Sprint(encoded.Flag)
+						}
+						return true
+					})
 				want := "b1c2"
 				if encoded != nil {
 					want = "b11c22"
@@ -186,7 +187,7 @@ func TestEachMessage(t *testing.T) {
 		}
 	}
 	broken := found(next+1, seal(append(batchOf(1, "a", "b"), 0)))
-	if err := s.EachMessage(t.Context(), broken, 0, func(*message.Record, *message.Attributes) bool {
+	if err := s.Decoder().EachMessage(t.Context(), broken, 0, func(*message.Record, *message.Attributes) bool {
 		return true
 	}); !errors.Is(err, ErrUndecodableBatch) {
 		t.Errorf("a broken batch: %v", err)
@@ -222,7 +223,7 @@ func TestUndecodableBatches(t *testing.T) {
 			}
 			f.Batch = nil // the batch must not be read again
 		}
-		if _, err := s.Records(f); !errors.Is(err, ErrUndecodableBatch) {
+		if _, err := s.Decoder().Records(f); !errors.Is(err, ErrUndecodableBatch) {
 			t.Errorf("Records: %v", err)
 		}
 	}
@@ -249,7 +250,7 @@ func TestDecodingIsBounded(t *testing.T) {
 	var readers sync.WaitGroup
 	for range 8 {
 		readers.Go(func() {
-			err := s.EachRecord(context.Background(), f, 0, func(*message.Record, bool) bool {
+			err := s.Decoder().EachRecord(context.Background(), f, 0, func(*message.Record, bool) bool {
 				runtime.GC() // leaves only the memory that readers hold; one reader runs at a time
 				runtime.ReadMemStats(&during)
 				most = max(most, during.HeapAlloc-min(during.HeapAlloc, before.HeapAlloc))
@@ -267,7 +268,7 @@ func TestDecodingIsBounded(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	s.decodingLarge <- struct{}{}
-	if err := s.EachRecord(ctx, f, 0, nil); !errors.Is(err, context.Canceled) {
+	if err := s.Decoder().EachRecord(ctx, f, 0, nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("a reader that is gone: %v", err)
 	}
 	<-s.decodingLarge

@@ -57,7 +57,7 @@ func TestSegmentsAreReclaimed(t *testing.T) {
 	if full < 9 {
 		t.Fatalf("%d segments, although one batch in the first is kept", full)
 	}
-	if _, _, err := s.Lookup(t.Context(), first.Position); err != nil {
+	if _, _, err := s.Search().Lookup(t.Context(), first.Position); err != nil {
 		t.Fatalf("the batch that pins the first segment: %v", err)
 	}
 	if err := s.DeleteQueues(ctx, []message.Queue{b}); err != nil {
@@ -76,7 +76,7 @@ func TestSegmentsAreReclaimed(t *testing.T) {
 		t.Errorf("index files %v, %v", names, err)
 	}
 	readAll(t, s, a, bounds.Start+200)
-	if _, _, err := s.Lookup(t.Context(), first.Position); !errors.Is(err, ErrNotFound) {
+	if _, _, err := s.Search().Lookup(t.Context(), first.Position); !errors.Is(err, ErrNotFound) {
 		t.Errorf("a record whose segment is gone: %v", err)
 	}
 	closeStore(t, s)

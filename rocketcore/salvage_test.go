@@ -144,7 +144,7 @@ func newSalvageShard(t *testing.T, merge bool) *salvageShard {
 	s := openStore(t, salvageConfig(fs, merge))
 	openQueues(t, s, salvageQueues...)
 	writeMixed(t, s, 25, &serial)
-	must.OK(t, s.Compact(t.Context()))
+	must.OK(t, s.Compactor().Compact(t.Context()))
 	if s.packAll(t) == 0 {
 		t.Fatal("no segment was packed")
 	}
@@ -220,7 +220,7 @@ func (shard *salvageShard) check(t *testing.T, fs vfs.FS, lost []offline.Loss) {
 
 	must.OK(t, errors.Join(fs.RemoveAll("shard/index"), fs.RemoveAll("shard/keys")))
 	s := shard.open(t, fs, lost, "with a rebuilt index")
-	must.OK(t, s.Compact(t.Context()))
+	must.OK(t, s.Compactor().Compact(t.Context()))
 	s.packAll(t)
 	shard.compare(t, s, lost, "after compaction and packing")
 	must.OK(t, checkCopy(t, s, nil))
@@ -536,10 +536,10 @@ func TestReadEndsWithEmptyBatchAtTrailingGap(t *testing.T) {
 				t.Errorf("from %d: %+v, %v; want offset and count %d", from, r.Batches, err, want)
 			}
 		}
-		if _, _, err := s.Lookup(t.Context(), stored[0].Position); !errors.Is(err, ErrNotFound) {
+		if _, _, err := s.Search().Lookup(t.Context(), stored[0].Position); !errors.Is(err, ErrNotFound) {
 			t.Errorf("lookup of a removed batch: %v", err)
 		}
-		if offset, _, ok, err := s.OffsetAt(t.Context(), q, 1); offset != 2 || !ok || err != nil {
+		if offset, _, ok, err := s.Search().OffsetAt(t.Context(), q, 1); offset != 2 || !ok || err != nil {
 			t.Errorf("the first record is at offset %d: %v, %v", offset, ok, err)
 		}
 	})

@@ -104,7 +104,7 @@ func (d *smallDisk) put(q message.Queue, fields ...string) {
 func (d *smallDisk) compactOnce(q message.Queue) {
 	d.sleep(61 * time.Minute)
 	d.put(q, "last=1")
-	must.OK(d.t, d.Compact(d.t.Context()))
+	must.OK(d.t, d.Compactor().Compact(d.t.Context()))
 	for range 2 {
 		d.put(q, "last=2")
 		must.OK(d.t, d.log.Checkpoint())

@@ -128,8 +128,8 @@ type tiering struct {
 	planning  time.Duration // of the last round
 }
 
-// Tiers describes where a queue's records are stored. The two parts may overlap.
-type Tiers struct {
+// TierExtent describes where a queue's records are stored. The two parts may overlap.
+type TierExtent struct {
 	// Enabled indicates that the queue's policy is TierOn, or that it has remote data.
 	Enabled bool
 	// LocalStart is the first offset on local disks.
@@ -139,16 +139,17 @@ type Tiers struct {
 	LocalBytes, RemoteBytes int64
 }
 
-// Tiers returns the local and remote extent of a queue. Errors: ErrUnknownQueue.
-func (s *Store) Tiers(k message.Queue) (Tiers, error) {
+// Extent returns the local and remote extent of a queue. Errors: ErrUnknownQueue.
+func (x *Tiers) Extent(k message.Queue) (TierExtent, error) {
+	s := x.store
 	m, enabled := s.machine, s.cfg.Retention != nil && s.cfg.Retention(k).Tier.Mode == TierOn
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	q := m.state.Queues.Get(k)
 	if q == nil {
-		return Tiers{}, fmt.Errorf("queue %s: %w", k, ErrUnknownQueue)
+		return TierExtent{}, fmt.Errorf("queue %s: %w", k, ErrUnknownQueue)
 	}
-	t := Tiers{Enabled: enabled, LocalStart: q.LocalStart(), LocalBytes: q.LocalBytes()}
+	t := TierExtent{Enabled: enabled, LocalStart: q.LocalStart(), LocalBytes: q.LocalBytes()}
 	if remote := m.state.Tiers.Of(q.ID); remote != nil {
 		last := remote.Last()
 		t.Enabled = true
@@ -158,7 +159,7 @@ func (s *Store) Tiers(k message.Queue) (Tiers, error) {
 	return t, nil
 }
 
-// TierStatus is the state of a shard's uploads. It is zero on a follower.
+// Status is the state of a shard's uploads. It is zero on a follower.
 type TierStatus struct {
 	// Lag is how long the most overdue record has been due for upload.
 	Lag time.Duration
@@ -169,7 +170,8 @@ type TierStatus struct {
 }
 
 // TierStatus returns the state of the shard's uploads.
-func (s *Store) TierStatus() TierStatus {
+func (x *Tiers) Status() TierStatus {
+	s := x.store
 	s.checks.mu.Lock()
 	status := TierStatus{CheckFailures: maps.Clone(s.checks.failures)}
 	s.checks.mu.Unlock()
@@ -183,10 +185,11 @@ func (s *Store) TierStatus() TierStatus {
 	return status
 }
 
-// TieredObjects lists, in ascending order, the objects that the shard needs or may still record. An object that existed
+// Objects lists, in ascending order, the objects that the shard needs or may still record. An object that existed
 // before the call and is not listed will never be recorded by this shard, although the shard may adopt it; adoptions
 // increases when it does. Errors: ErrNotLeader and those of Barrier.
-func (s *Store) TieredObjects(ctx context.Context) (names []string, adoptions uint64, err error) {
+func (x *Tiers) Objects(ctx context.Context) (names []string, adoptions uint64, err error) {
+	s := x.store
 	term, leads := s.Leadership()
 	if !leads {
 		return nil, 0, ErrNotLeader

@@ -12,9 +12,10 @@ import (
 // TieredRange is a range of a queue's offsets in one object.
 type TieredRange = tiered.Range
 
-// TieredRanges returns the remote part of a queue, in offset order. The first range may begin below the queue's start.
+// Ranges returns the remote part of a queue, in offset order. The first range may begin below the queue's start.
 // Errors: ErrUnknownQueue.
-func (s *Store) TieredRanges(q message.Queue) (ranges []TieredRange, err error) {
+func (x *Tiers) Ranges(q message.Queue) (ranges []TieredRange, err error) {
+	s := x.store
 	v, err := s.machine.view(q)
 	if remote := s.machine.remote(&v); err == nil && remote != nil {
 		for _, r := range remote.Ranges {
@@ -26,7 +27,8 @@ func (s *Store) TieredRanges(q message.Queue) (ranges []TieredRange, err error) 
 
 // VerifiedRanges returns the leading ranges of a queue that another shard can adopt without losing a good copy: those
 // that are evicted, and those that are intact in the store. It verifies about one object's worth of them.
-func (s *Store) VerifiedRanges(ctx context.Context, q message.Queue, ranges []TieredRange) []TieredRange {
+func (x *Tiers) VerifiedRanges(ctx context.Context, q message.Queue, ranges []TieredRange) []TieredRange {
+	s := x.store
 	v, err := s.machine.view(q)
 	if err != nil {
 		return nil
@@ -52,7 +54,8 @@ func (s *Store) VerifiedRanges(ctx context.Context, q message.Queue, ranges []Ti
 // The queue then ends where the last range does. No data is copied: the objects are kept as long as any shard names
 // them. The call can be repeated. Errors: ErrUnknownQueue, ErrOffsetOutOfRange if the ranges do not continue the queue,
 // and the log's errors.
-func (s *Store) AdoptRanges(ctx context.Context, q message.Queue, start message.Offset, ranges []TieredRange) error {
+func (x *Tiers) AdoptRanges(ctx context.Context, q message.Queue, start message.Offset, ranges []TieredRange) error {
+	s := x.store
 	if len(ranges) == 0 {
 		return nil
 	}

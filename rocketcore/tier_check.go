@@ -86,7 +86,8 @@ func (c *objectChecks) report(task string, err error) {
 
 // RepairObjects asks the leader to verify the suspects, and to rewrite the wasteful objects without the records that
 // the shard no longer needs. wasteful replaces the list of the previous call. The work is done in the background.
-func (s *Store) RepairObjects(suspects, wasteful []string) error {
+func (x *Tiers) RepairObjects(suspects, wasteful []string) error {
+	s := x.store
 	if !s.log.IsLeader() {
 		return ErrNotLeader
 	}
@@ -99,7 +100,7 @@ func (s *Store) RepairObjects(suspects, wasteful []string) error {
 	return nil
 }
 
-// TierDamage describes retained records whose object is missing or corrupt.
+// Damage describes retained records whose object is missing or corrupt.
 type TierDamage struct {
 	Queue    message.Queue
 	From, To message.Offset
@@ -110,7 +111,8 @@ type TierDamage struct {
 }
 
 // TierDamage lists the damage that this replica knows of, in order of queues and offsets.
-func (s *Store) TierDamage() (all []TierDamage) {
+func (x *Tiers) Damage() (all []TierDamage) {
+	s := x.store
 	s.checks.mu.Lock()
 	damaged := slices.Collect(maps.Values(s.checks.damaged))
 	s.checks.mu.Unlock()

@@ -32,7 +32,7 @@ var damages = map[string]func(w *tierWorld, r TieredRange){
 }
 
 func (w *tierWorld) ranges(s *Store, q message.Queue) []TieredRange {
-	ranges, err := s.TieredRanges(q)
+	ranges, err := s.Tiers().Ranges(q)
 	must.OK(w, err)
 	return ranges
 }
@@ -41,7 +41,7 @@ func (w *tierWorld) ranges(s *Store, q message.Queue) []TieredRange {
 func (w *tierWorld) collect(stores ...*Store) {
 	unused := w.bucket.Objects()
 	for _, s := range stores {
-		names, _, err := s.TieredObjects(w.Context())
+		names, _, err := s.Tiers().Objects(w.Context())
 		must.OK(w, err)
 		maps.DeleteFunc(unused, func(name string, _ []byte) bool { return slices.Contains(names, name) })
 	}
@@ -53,16 +53,16 @@ func (w *tierWorld) collect(stores ...*Store) {
 // rewrite has the objects that want accepts rewritten.
 func (w *tierWorld) rewrite(s *Store, want func(ObjectUse) bool) {
 	w.Helper()
-	uses := s.ObjectUses()
+	uses := s.Tiers().ObjectUses()
 	maps.DeleteFunc(uses, func(_ string, u ObjectUse) bool { return !want(u) })
 	w.allowed.Store(true)
 	defer w.allowed.Store(false)
-	must.OK(w, s.RepairObjects(nil, slices.Sorted(maps.Keys(uses))))
+	must.OK(w, s.Tiers().RepairObjects(nil, slices.Sorted(maps.Keys(uses))))
 	bubble.Sleep(100 * time.Millisecond)
-	if failures := s.TierStatus().CheckFailures; len(failures) > 0 {
+	if failures := s.Tiers().Status().CheckFailures; len(failures) > 0 {
 		w.Fatal(failures)
 	}
-	for name := range s.ObjectUses() {
+	for name := range s.Tiers().ObjectUses() {
 		if _, left := uses[name]; left {
 			w.Fatalf("object %s was not rewritten", name)
 		}
@@ -95,18 +95,18 @@ func TestDamagedObjectIsUploadedAgainBeforeEviction(t *testing.T) {
 				bubble.Sleep(2 * time.Minute)
 				r := w.ranges(s, q)[1]
 				damage(w, r)
-				if got := s.VerifiedRanges(w.Context(), q, w.ranges(s, q)[1:]); len(got) > 0 {
+				if got := s.Tiers().VerifiedRanges(w.Context(), q, w.ranges(s, q)[1:]); len(got) > 0 {
 					w.Error("a move would adopt the damaged range")
 				}
 				w.set(RetentionPolicy{Tier: evictAll})
 				bubble.Sleep(time.Minute)
-				if found := s.TierDamage(); w.tiers(s, q).LocalStart != r.From || len(found) != 1 || found[0].Lost {
+				if found := s.Tiers().Damage(); w.tiers(s, q).LocalStart != r.From || len(found) != 1 || found[0].Lost {
 					w.Fatalf("without rewriting: %+v, %+v", w.tiers(s, q), found)
 				}
 				close(rewrites)
 				bubble.Sleep(5 * time.Second)
-				if w.tiers(s, q).LocalBytes > 0 || len(s.TierDamage()) > 0 {
-					w.Fatalf("after the repair: %+v, %+v", w.tiers(s, q), s.TierDamage())
+				if w.tiers(s, q).LocalBytes > 0 || len(s.Tiers().Damage()) > 0 {
+					w.Fatalf("after the repair: %+v, %+v", w.tiers(s, q), s.Tiers().Damage())
 				}
 				w.wantRecords(s, q, want)
 			})
@@ -130,7 +130,7 @@ func TestScrubReportsLossUntilTrim(t *testing.T) {
 				w.options.ScrubInterval = 0 // the next leader knows of the loss from the state
 				s = w.open(fs)
 				bubble.Sleep(3 * time.Second)
-				found := s.TierDamage()
+				found := s.Tiers().Damage()
 				if len(found) != 1 || !found[0].Lost || found[0].From < r.From || found[0].To > r.To {
 					w.Fatalf("damage of offsets %d to %d: %+v", r.From, r.To, found)
 				}
@@ -140,7 +140,7 @@ func TestScrubReportsLossUntilTrim(t *testing.T) {
 				}
 				_, err = s.Trim(w.Context(), q, found[0].To)
 				must.OK(w, err)
-				if left := s.TierDamage(); len(left) > 0 {
+				if left := s.Tiers().Damage(); len(left) > 0 {
 					w.Errorf("after the trim: %+v", left)
 				}
 				bubble.Sleep(3 * time.Second)
@@ -161,12 +161,12 @@ func TestRestoredObjectEndsLoss(t *testing.T) {
 		w.bucket.Lose(name)
 		_, _ = s.Read(w.Context(), q, 0, ReadOptions{MinOne: true})
 		bubble.Sleep(time.Millisecond)
-		if len(s.TierDamage()) != 1 || !w.ranges(s, q)[0].Damaged {
+		if len(s.Tiers().Damage()) != 1 || !w.ranges(s, q)[0].Damaged {
 			w.Fatal("a failed read is not reported")
 		}
 		must.OK(w, w.bucket.Put(w.Context(), name, data))
 		bubble.Sleep(15 * time.Second)
-		if len(s.TierDamage()) > 0 || w.ranges(s, q)[0].Damaged {
+		if len(s.Tiers().Damage()) > 0 || w.ranges(s, q)[0].Damaged {
 			w.Error("the loss is still reported")
 		}
 	})
@@ -183,11 +183,11 @@ func TestDamagedFilterIsRebuiltFromRecords(t *testing.T) {
 		r := w.ranges(s, q)[0]
 		w.bucket.Rot(r.Object, r.At+r.StoredBytes()-1)
 		mustAppend(w, s, record)
-		if found, err := s.FindByKey(w.Context(), q.Topic, "k", FindOptions{}); !errors.Is(err, ErrRemote) {
+		if found, err := s.Search().FindByKey(w.Context(), q.Topic, "k", FindOptions{}); !errors.Is(err, ErrRemote) {
 			w.Errorf("a search returned %d of 2 records: %v", len(found), err)
 		}
 		bubble.Sleep(5 * time.Second)
-		if found, err := s.FindByKey(w.Context(), q.Topic, "k", FindOptions{}); len(found) != 2 {
+		if found, err := s.Search().FindByKey(w.Context(), q.Topic, "k", FindOptions{}); len(found) != 2 {
 			w.Errorf("after the repair, a search returned %d records: %v", len(found), err)
 		}
 	})
@@ -224,7 +224,7 @@ func TestRewritingErasesDeletedRecords(t *testing.T) {
 		mustAppend(w, source, Append{Queue: trimmed, Batch: batchOf(source.Now(), "c")})
 		w.offload(source)
 		target := w.open(vfs.NewMemory(), trimmed)
-		must.OK(w, target.AdoptRanges(w.Context(), trimmed, 0, w.ranges(source, trimmed)))
+		must.OK(w, target.Tiers().AdoptRanges(w.Context(), trimmed, 0, w.ranges(source, trimmed)))
 		must.OK(w, source.DeleteQueues(w.Context(), []message.Queue{deleted}))
 		for _, s := range []*Store{source, target} {
 			_, err := s.Trim(w.Context(), trimmed, 3)
@@ -234,14 +234,14 @@ func TestRewritingErasesDeletedRecords(t *testing.T) {
 			bounds, _ := s.Bounds(trimmed)
 			w.rewrite(s, wastefulObject)
 			w.wantRecords(s, trimmed, []string{"3=a", "4=b", "5=c"})
-			if f, _, err := s.Lookup(w.Context(), got.Batches[0].Position); err != nil || f.BaseOffset != 5 {
+			if f, _, err := s.Search().Lookup(w.Context(), got.Batches[0].Position); err != nil || f.BaseOffset != 5 {
 				w.Errorf("the position of offset 5 finds offset %d: %v", f.BaseOffset, err)
 			}
 			if after, _ := s.Bounds(trimmed); after != bounds {
 				w.Errorf("the bounds changed from %+v to %+v", bounds, after)
 			}
-			if slices.ContainsFunc(slices.Collect(maps.Values(s.ObjectUses())), wastefulObject) {
-				w.Errorf("a new object is wasteful: %+v", s.ObjectUses())
+			if slices.ContainsFunc(slices.Collect(maps.Values(s.Tiers().ObjectUses())), wastefulObject) {
+				w.Errorf("a new object is wasteful: %+v", s.Tiers().ObjectUses())
 			}
 		}
 		w.collect(source, target)
@@ -274,7 +274,7 @@ func TestInterruptedRewriteLosesNothing(t *testing.T) {
 				bubble.Sleep(5 * time.Second)
 				old := w.ranges(s, q)[0].Object
 				w.fail("put", objectstore.Behavior{Delay: time.Second})
-				must.OK(w, s.RepairObjects(nil, []string{old}))
+				must.OK(w, s.Tiers().RepairObjects(nil, []string{old}))
 				bubble.Sleep(500 * time.Millisecond)
 				s = interrupt(w, s, fs)
 				bubble.Sleep(5 * time.Second)
@@ -332,12 +332,12 @@ func TestFailedSearchNamesTopic(t *testing.T) {
 		bubble.Sleep(5 * time.Second)
 		r := w.ranges(s, q)[0]
 		w.bucket.Rot(r.Object, r.At+1)
-		_, err := s.FindByKey(w.Context(), q.Topic, "k", FindOptions{})
+		_, err := s.Search().FindByKey(w.Context(), q.Topic, "k", FindOptions{})
 		if !errors.Is(err, ErrRemote) || !strings.Contains(err.Error(), name) {
 			w.Errorf("search by key: %v", err)
 		}
 		// A position may belong to a topic that the caller is not allowed to see.
-		_, _, err = s.Lookup(w.Context(), at.Position)
+		_, _, err = s.Search().Lookup(w.Context(), at.Position)
 		if !errors.Is(err, ErrRemote) || strings.Contains(err.Error(), name) {
 			w.Errorf("lookup by position: %v", err)
 		}

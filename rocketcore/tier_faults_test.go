@@ -43,7 +43,7 @@ func TestFailedUploadIsRepeatedUnderNewName(t *testing.T) {
 				s := w.open(vfs.NewMemory(), q)
 				want := w.fill(s, q, 100)
 				bubble.Sleep(50 * time.Second)
-				status := s.TierStatus()
+				status := s.Tiers().Status()
 				if tiers := w.tiers(s, q); tiers.RemoteEnd != 0 || tiers.LocalStart != 0 ||
 					status.Lag < 49*time.Second || !strings.Contains(status.Failure, "put data/") {
 					w.Errorf("during the outage: %+v, %+v", tiers, status)
@@ -51,8 +51,8 @@ func TestFailedUploadIsRepeatedUnderNewName(t *testing.T) {
 				bubble.Sleep(30 * time.Second) // no further append prompts the retry
 				w.bucket.Land()
 				if tiers := w.tiers(s, q); tiers.LocalStart != 100 ||
-					s.TierStatus().Failure != "" || s.TierStatus().Lag != 0 {
-					w.Errorf("after the outage: %+v, %+v", tiers, s.TierStatus())
+					s.Tiers().Status().Failure != "" || s.Tiers().Status().Lag != 0 {
+					w.Errorf("after the outage: %+v, %+v", tiers, s.Tiers().Status())
 				}
 				w.wantRecords(s, q, want)
 			})
@@ -94,7 +94,7 @@ func TestNewLeaderContinuesAtTieredEnd(t *testing.T) {
 		want := w.fill(old, q, 500)
 		w.offload(old)
 		uploaded, stale := w.bucket.Requests("put"), w.tiers(old, q)
-		ranges, _ := old.TieredRanges(q)
+		ranges, _ := old.Tiers().Ranges(q)
 		n.mu.Lock()
 		delete(n.stores, old.cfg.Replica)
 		n.mu.Unlock()
@@ -148,14 +148,14 @@ func TestUnreadableObjectIsError(t *testing.T) {
 		s := w.open(fs, q)
 		at := mustAppend(w, s, Append{Queue: q, Batch: batchWithKeys(0, keyed("k", "", "", "v"))})
 		w.offload(s)
-		ranges, _ := s.TieredRanges(q)
+		ranges, _ := s.Tiers().Ranges(q)
 		r, data := ranges[0], w.bucket.Objects()[ranges[0].Object]
 		reads := func() error {
 			s.cfg.Tier.cache.Close()
 			s.cfg.Tier.cache = tiered.NewCache(w.options.Store, 1<<20, nil)
 			_, read := s.Read(w.Context(), q, 0, ReadOptions{MinOne: true})
-			_, _, lookup := s.Lookup(w.Context(), at.Position)
-			_, find := s.FindByKey(w.Context(), q.Topic, "k", FindOptions{})
+			_, _, lookup := s.Search().Lookup(w.Context(), at.Position)
+			_, find := s.Search().FindByKey(w.Context(), q.Topic, "k", FindOptions{})
 			return errors.Join(read, lookup, find)
 		}
 		must.OK(w, reads())
@@ -192,10 +192,10 @@ func TestOutageAffectsOnlyRemoteReads(t *testing.T) {
 		if got, err := s.Read(ctx, q, 0, o); !errors.Is(err, ErrLoading) || got.End != 103 {
 			w.Errorf("a read that must not wait: %+v, %v", got, err)
 		}
-		_, _, resolve := s.Resolve(ctx, waiting.Position)
-		_, _, storedAt := s.StoredAt(ctx, q, 5)
-		_, _, _, term := s.OffsetAtTerm(ctx, q, 1)
-		offset, _, search := s.OffsetAtStoreTime(ctx, q, since)
+		_, _, resolve := s.Search().Resolve(ctx, waiting.Position)
+		_, _, storedAt := s.Search().StoredAt(ctx, q, 5)
+		_, _, _, term := s.Search().OffsetAtTerm(ctx, q, 1)
+		offset, _, search := s.Search().OffsetAtStoreTime(ctx, q, since)
 		_, trim := s.Trim(ctx, q, 1)
 		must.OK(w, errors.Join(resolve, storedAt, term, search, trim))
 		if got := readAll(w, s, q, offset); !slices.Equal(got, recent) || time.Since(began) > time.Second {

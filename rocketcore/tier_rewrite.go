@@ -29,7 +29,8 @@ type ObjectUse struct {
 }
 
 // ObjectUses describes the objects that hold the shard's ranges.
-func (s *Store) ObjectUses() map[string]ObjectUse {
+func (x *Tiers) ObjectUses() map[string]ObjectUse {
+	s := x.store
 	uses := map[string]ObjectUse{}
 	for _, remote := range s.machine.remotes() {
 		v, err := s.machine.view(remote.Key)

@@ -74,7 +74,7 @@ func (w *tierWorld) tryOffload(s *Store) error {
 	bubble.Sleep(10 * time.Millisecond)
 	w.allowed.Store(true)
 	defer w.allowed.Store(false)
-	return s.Offload(w.Context())
+	return s.Tiers().Offload(w.Context())
 }
 
 func (w *tierWorld) offload(s *Store) {
@@ -92,8 +92,8 @@ func (w *tierWorld) fill(s *Store, q message.Queue, batches int) (want []string)
 	return want
 }
 
-func (w *tierWorld) tiers(s *Store, q message.Queue) Tiers {
-	t, err := s.Tiers(q)
+func (w *tierWorld) tiers(s *Store, q message.Queue) TierExtent {
+	t, err := s.Tiers().Extent(q)
 	must.OK(w, err)
 	return t
 }
@@ -223,18 +223,19 @@ func (h *mixedHistory) answers(t *testing.T, s *Store) (out []string) {
 			}
 		}
 		for i := 0; i < len(h.times); i += 7 {
-			add(s.OffsetAt(ctx, q, h.times[i]))
-			add(s.OffsetAtStoreTime(ctx, q, h.times[i]))
+			add(s.Search().OffsetAt(ctx, q, h.times[i]))
+			add(s.Search().OffsetAtStoreTime(ctx, q, h.times[i]))
 		}
-		add(s.OffsetOfMaxTime(ctx, q))
+		add(s.Search().OffsetOfMaxTime(ctx, q))
 		for term := range raftlog.Term(6) {
-			if _, end, ok, err := s.OffsetAtTerm(ctx, q, term); err != nil || ok && end > b.Start {
+			if _, end, ok, err := s.Search().OffsetAtTerm(ctx, q, term); err != nil || ok && end > b.Start {
 				add("term", term, end, err)
 			}
 		}
 	}
 	for _, p := range h.positions {
-		for _, find := range []func(context.Context, message.Position) (Found, int, error){s.Lookup, s.Resolve} {
+		for _, find := range []func(context.Context, message.Position) (Found, int, error){s.Search().Lookup,
+			s.Search().Resolve} {
 			if f, ordinal, err := find(ctx, p); err == nil {
 				add("position", p, describeFound(s, &f), ordinal)
 			} else {
@@ -366,7 +367,7 @@ func TestRangesOfSlowQueueGrowLogarithmically(t *testing.T) {
 			mustAppend(w, s, Append{Queue: q, Batch: batchOf(1, "v")})
 			bubble.Sleep(2 * time.Second)
 		}
-		if ranges, _ := s.TieredRanges(q); len(ranges) > 50 || ranges[len(ranges)-1].To < 340 {
+		if ranges, _ := s.Tiers().Ranges(q); len(ranges) > 50 || ranges[len(ranges)-1].To < 340 {
 			w.Errorf("%d ranges up to offset %d", len(ranges), ranges[len(ranges)-1].To)
 		}
 	})
@@ -382,7 +383,7 @@ func TestRetentionCoversBothTiers(t *testing.T) {
 		want := w.fill(s, q, 100)
 		w.offload(s)
 		objects := func() int {
-			names, _, err := s.TieredObjects(w.Context())
+			names, _, err := s.Tiers().Objects(w.Context())
 			must.OK(w, err)
 			return len(names)
 		}
@@ -474,15 +475,15 @@ func TestFormerlyCompactedQueueIsTiered(t *testing.T) {
 		closeStore(w, s)
 		s = w.open(fs)
 		w.offload(s)
-		must.OK(w, s.Compact(w.Context()))
+		must.OK(w, s.Compactor().Compact(w.Context()))
 		got := readVersions(w, s, q, 0, ReadOptions{MaxBytes: 1 << 20, MinOne: true})
 		if files := s.machine.openedFiles().Queues(); !slices.Equal(got, want) || len(files) > 0 {
 			w.Errorf("read %v, want %v; queues with files: %v", got, want, files)
 		}
-		if _, _, err := s.Lookup(w.Context(), at[0].Position); !errors.Is(err, ErrNotFound) {
+		if _, _, err := s.Search().Lookup(w.Context(), at[0].Position); !errors.Is(err, ErrNotFound) {
 			w.Errorf("a superseded record: %v", err)
 		}
-		if _, ordinal, err := s.Lookup(w.Context(), at[2].Position+1); err != nil || ordinal != 1 {
+		if _, ordinal, err := s.Search().Lookup(w.Context(), at[2].Position+1); err != nil || ordinal != 1 {
 			w.Errorf("a retained record: %d, %v", ordinal, err)
 		}
 	})
@@ -496,14 +497,14 @@ func TestAdoptedRangesGetNewPositions(t *testing.T) {
 		want := w.fill(source, q, 100)[3:]
 		w.offload(source)
 		w.offload(target)
-		ranges, err := source.TieredRanges(q)
+		ranges, err := source.Tiers().Ranges(q)
 		must.OK(w, err)
-		if err := target.AdoptRanges(w.Context(), other, 0, []TieredRange{{From: 200, To: 201, Span: 1,
+		if err := target.Tiers().AdoptRanges(w.Context(), other, 0, []TieredRange{{From: 200, To: 201, Span: 1,
 			TableBytes: 1}}); !errors.Is(err, ErrOffsetOutOfRange) {
 			w.Errorf("adopting into a queue with other records: %v", err)
 		}
 		for range 2 {
-			must.OK(w, target.AdoptRanges(w.Context(), q, 3, ranges))
+			must.OK(w, target.Tiers().AdoptRanges(w.Context(), q, 3, ranges))
 		}
 		want = append(want, w.fill(target, q, 40)...)
 		w.offload(target)
@@ -515,13 +516,14 @@ func TestAdoptedRangesGetNewPositions(t *testing.T) {
 			got, err := target.Read(w.Context(), q, offset, ReadOptions{MinOne: true})
 			must.OK(w, err)
 			p := got.Batches[0].Position
-			if f, _, err := target.Lookup(w.Context(), p); err != nil || f.Queue != q || f.BaseOffset != offset ||
+			if f, _, err := target.Search().Lookup(w.Context(), p); err != nil || f.Queue != q ||
+				f.BaseOffset != offset ||
 				p <= last {
 				w.Fatalf("position %s of offset %d finds offset %d of %s: %v", p, offset, f.BaseOffset, f.Queue, err)
 			}
 			last = p
 		}
-		names, adoptions, err := target.TieredObjects(w.Context())
+		names, adoptions, err := target.Tiers().Objects(w.Context())
 		if err != nil || adoptions != uint64(len(ranges)) ||
 			!slices.Equal(names, slices.Sorted(maps.Keys(w.bucket.Objects()))) {
 			w.Errorf("the target names %d of %d objects after %d adoptions: %v", len(names), len(w.bucket.Objects()),

@@ -39,7 +39,7 @@ func (s *Store) runUploads(ctx context.Context, _ uint64) {
 		case <-wake:
 			t.pace(ctx)
 		}
-		err := s.Offload(ctx)
+		err := s.Tiers().Offload(ctx)
 		if err == nil || ctx.Err() != nil {
 			wake, retry = t.wake, firstUploadRetry
 			pause.next()
@@ -79,7 +79,8 @@ func (t *tiering) report(due int64, err error) {
 
 // Offload uploads the records that are due, and applies local retention. It also runs automatically on the leader.
 // Errors: ErrNotLeader, and those of the object store and of reads.
-func (s *Store) Offload(ctx context.Context) error {
+func (x *Tiers) Offload(ctx context.Context) error {
+	s := x.store
 	t := &s.tiering
 	t.round.Lock()
 	defer t.round.Unlock()

@@ -198,7 +198,7 @@ func (w *halfWorld) verify() {
 			if err != nil || f.BaseOffset != -1 || f.Queue != h.queue || f.Prepared != h.at || f.Position != h.at {
 				w.t.Fatalf("transactional message %q: %+v %v", h.value, f, err)
 			}
-			if records, err := w.store.Records(&f); err != nil || string(records[0].Value) != h.value {
+			if records, err := w.store.Decoder().Records(&f); err != nil || string(records[0].Value) != h.value {
 				w.t.Fatalf("transactional message %q holds %v, %v", h.value, records, err)
 			}
 		} else if _, err := w.store.Prepared(h.at); err == nil {
@@ -226,7 +226,7 @@ func valuesOf(t testing.TB, s *Store, q message.Queue) []string {
 			return out
 		}
 		for i := range r.Batches {
-			records, err := s.Records(&r.Batches[i])
+			records, err := s.Decoder().Records(&r.Batches[i])
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -171,3 +171,27 @@ func (s *Store) resolveHidden(p *batchLocation, k state.HiddenKey) error {
 	}
 	return nil
 }
+
+// Search finds records by position, key, time and term.
+type Search struct{ store *Store }
+
+// Search returns the queries of the shard.
+func (s *Store) Search() *Search { return &Search{s} }
+
+// Decoder decodes the batches that reads return.
+type Decoder struct{ store *Store }
+
+// Decoder returns the decoder of the shard's batches.
+func (s *Store) Decoder() *Decoder { return &Decoder{s} }
+
+// Compactor compacts the queues of a replica.
+type Compactor struct{ store *Store }
+
+// Compactor returns the compactor of the replica.
+func (s *Store) Compactor() *Compactor { return &Compactor{s} }
+
+// Tiers moves the records of a shard to the object store.
+type Tiers struct{ store *Store }
+
+// Tiers returns the tiered storage of the shard.
+func (s *Store) Tiers() *Tiers { return &Tiers{s} }

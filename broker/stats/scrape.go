@@ -143,7 +143,7 @@ func (c *scrape) cluster() {
 func (c *scrape) compaction() {
 	all := rocketcore.Backlogs{LastCheck: time.Now()}
 	for _, store := range c.node.Stores() {
-		one := store.Backlogs()
+		one := store.Compactor().Backlogs()
 		all.Ratio, all.Failed = max(all.Ratio, one.Ratio), all.Failed+one.Failed
 		if one.LastCheck.Before(all.LastCheck) {
 			all.LastCheck = one.LastCheck
@@ -195,7 +195,7 @@ func (c *scrape) countTopic(t *image.Topic, limit int) (left int) {
 		sum.records += int64(b.End)
 		sum.written += b.Written
 		sum.kept += b.Bytes
-		if dirty, ok := store.Backlog(queue(t, number)); ok {
+		if dirty, ok := store.Compactor().Backlog(queue(t, number)); ok {
 			sum.compacted = true
 			sum.dirty += dirty.Bytes
 			sum.dirtiest = max(sum.dirtiest, dirty.Ratio)

@@ -50,7 +50,7 @@ func (t *TopicStats) add(ctx context.Context, store *rocketcore.Store, q message
 	}
 	t.Records, t.Bytes = t.Records+int64(b.End-b.Start), t.Bytes+b.Bytes
 	if strings.HasPrefix(t.Name, image.DeadLetterPrefix) {
-		if at, ok, err := store.StoredAt(ctx, q, b.End-1); err == nil && ok {
+		if at, ok, err := store.Search().StoredAt(ctx, q, b.End-1); err == nil && ok {
 			t.Last = max(t.Last, at)
 		}
 	}
@@ -62,7 +62,7 @@ func (s *Collector) topicsWith(ctx context.Context, key string) (all []TopicStat
 			if len(t.OnShard(shard)) == 0 || ctx.Err() != nil {
 				continue
 			}
-			if found, err := store.FindByKey(ctx, message.TopicID(t.ID), key,
+			if found, err := store.Search().FindByKey(ctx, message.TopicID(t.ID), key,
 				rocketcore.FindOptions{Max: 1}); err != nil || len(found) > 0 {
 				all = append(all, TopicStats{Name: t.Name})
 			}

@@ -22,7 +22,7 @@ const (
 	comparedObjects = 8
 )
 
-// Repairs is a request to a shard's leader; see rocketcore.Store.RepairObjects.
+// Repairs is a request to a shard's leader; see rocketcore.Tiers.RepairObjects.
 type Repairs struct {
 	Suspects []string `json:"suspects,omitempty"`
 	Wasteful []string `json:"wasteful,omitempty"`

@@ -21,7 +21,7 @@ func ShardPrefix(history string, shard int32) string {
 	return fmt.Sprintf("%s%d/", dataPrefix(history), shard)
 }
 
-// Page is a part of the sorted list of a shard's objects; see rocketcore.Store.TieredObjects.
+// Page is a part of the sorted list of a shard's objects; see rocketcore.Tiers.Objects.
 type Page struct {
 	Names     []string `json:"names"`
 	More      bool     `json:"more"`

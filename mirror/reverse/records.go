@@ -83,7 +83,7 @@ func (l *lane) eachBatch(
 // eachRecord visits the committed records of a range. They are valid only during the call.
 func (l *lane) eachRecord(ctx context.Context, from, to int64, visit func(offset int64, r *message.Record)) error {
 	_, err := l.eachBatch(ctx, from, to, func(f *rocketcore.Found) (bool, error) {
-		return true, l.store.EachRecord(ctx, f, message.Offset(from), func(r *message.Record, _ bool) bool {
+		return true, l.store.Decoder().EachRecord(ctx, f, message.Offset(from), func(r *message.Record, _ bool) bool {
 			offset := int64(f.BaseOffset) + int64(r.OffsetDelta)
 			if offset < to {
 				visit(offset, r)
@@ -149,21 +149,22 @@ func maxEncodedBytes(r *message.Record) int {
 func (l *lane) readMessages(ctx context.Context, from, to int64) (*chunk, error) {
 	c, full := &chunk{}, false
 	next, err := l.eachBatch(ctx, from, to, func(f *rocketcore.Found) (bool, error) {
-		err := l.store.EachMessage(ctx, f, message.Offset(from), func(r *message.Record, a *message.Attributes) bool {
-			offset := int64(f.BaseOffset) + int64(r.OffsetDelta)
-			full = offset >= to || len(c.entries) == chunkMessages || c.bytes >= chunkBytes
-			if full {
-				c.next = offset
-				return false
-			}
-			own := r.Clone()
-			m := delivery.Convert(l.Env, l.at.Topic, l.at.Queue.Number, f, &own, a).Message
-			prepare(&m, l.queue, offset)
-			c.entries = append(c.entries,
-				entry{offset: offset, digest: digest(r, true), delayed: f.Due != 0, message: m})
-			c.bytes += len(m.Body)
-			return true
-		})
+		err := l.store.Decoder().EachMessage(ctx, f, message.Offset(from),
+			func(r *message.Record, a *message.Attributes) bool {
+				offset := int64(f.BaseOffset) + int64(r.OffsetDelta)
+				full = offset >= to || len(c.entries) == chunkMessages || c.bytes >= chunkBytes
+				if full {
+					c.next = offset
+					return false
+				}
+				own := r.Clone()
+				m := delivery.Convert(l.Env, l.at.Topic, l.at.Queue.Number, f, &own, a).Message
+				prepare(&m, l.queue, offset)
+				c.entries = append(c.entries,
+					entry{offset: offset, digest: digest(r, true), delayed: f.Due != 0, message: m})
+				c.bytes += len(m.Body)
+				return true
+			})
 		return !full, err
 	})
 	if !full {

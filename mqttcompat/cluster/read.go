@@ -63,12 +63,12 @@ const remotePause = 20 * time.Millisecond
 // offsetAt returns the first offset stored at or after a time.
 func (r *round) offsetAt(q message.Queue, start message.Offset, timeMs int64) (message.Offset, error) {
 	ctx := r.ctx
-	if tiers, _ := r.store.Tiers(q); tiers.LocalStart > start {
+	if tiers, _ := r.store.Tiers().Extent(q); tiers.LocalStart > start {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, remotePause)
 		defer cancel()
 	}
-	offset, _, err := r.store.OffsetAtStoreTime(ctx, q, timeMs)
+	offset, _, err := r.store.Search().OffsetAtStoreTime(ctx, q, timeMs)
 	return offset, err
 }
 
@@ -186,13 +186,14 @@ func readStore(ctx context.Context, store *rocketcore.Store, r *ReadRequest, vis
 	next, stopped := got.Next, false
 	for i := 0; i < len(got.Batches) && err == nil && !stopped; i++ {
 		found := &got.Batches[i]
-		err = store.EachMessage(ctx, found, r.Offset, func(record *message.Record, _ *message.Attributes) bool {
-			offset := found.BaseOffset + message.Offset(record.OffsetDelta)
-			if r.Single && offset != r.Offset || RecordBytes(record) <= maxRecordBytes && !visit(offset, record) {
-				next, stopped = offset, true
-			}
-			return !stopped
-		})
+		err = store.Decoder().EachMessage(ctx, found, r.Offset,
+			func(record *message.Record, _ *message.Attributes) bool {
+				offset := found.BaseOffset + message.Offset(record.OffsetDelta)
+				if r.Single && offset != r.Offset || RecordBytes(record) <= maxRecordBytes && !visit(offset, record) {
+					next, stopped = offset, true
+				}
+				return !stopped
+			})
 		if errors.Is(err, rocketcore.ErrUndecodableBatch) { // the engine logs and counts it
 			err = nil
 		}

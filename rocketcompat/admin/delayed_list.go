@@ -130,7 +130,7 @@ func describeDelayed(
 	if err != nil {
 		return out, false, err
 	}
-	records, err := store.Records(&found)
+	records, err := store.Decoder().Records(&found)
 	if err != nil || len(records) == 0 || !r.Node.Guard.Copies(&r.Caller, t).Visible(&found, &records[0]) {
 		return out, false, err
 	}

@@ -104,7 +104,7 @@ func ResumeChecks(ctx context.Context, r *handler.Request) *remoting.Command {
 	if err != nil {
 		return r.Fail(err)
 	}
-	found, _, err := store.Resolve(ctx, at)
+	found, _, err := store.Search().Resolve(ctx, at)
 	if errors.Is(err, rocketcore.ErrNotFound) {
 		return r.Fail(fault.New(fault.Internal, "there is no message at %s", at))
 	}

@@ -56,7 +56,7 @@ func QueueEntries(ctx context.Context, r *handler.Request) *remoting.Command {
 		}
 		for i := range got.Batches {
 			b := &got.Batches[i]
-			err := at.Store.EachMessage(ctx, b, next,
+			err := at.Store.Decoder().EachMessage(ctx, b, next,
 				func(record *message.Record, attributes *message.Attributes) bool {
 					if !copies.Visible(b, record) {
 						left-- // bounds the scan

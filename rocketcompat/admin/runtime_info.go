@@ -32,7 +32,7 @@ func RuntimeInfo(ctx context.Context, r *handler.Request) *remoting.Command {
 		return r.Fail(err)
 	}
 	now, today, yesterday := f.Traffic.Totals(s.ID)
-	first, firstErr := store.FirstTime()
+	first, firstErr := store.Search().FirstTime()
 	late, err := overdue(ctx, store)
 	if err := cmp.Or(firstErr, err); err != nil {
 		return r.Fail(err)

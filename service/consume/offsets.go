@@ -137,10 +137,10 @@ func seek(ctx context.Context, at *route.Queue, r *Seek) (offset message.Offset,
 	case End:
 		err = at.Store.Barrier(ctx)
 	case AtOrAfter:
-		offset, _, err = at.Store.OffsetAtStoreTime(ctx, at.Queue, r.Time)
+		offset, _, err = at.Store.Search().OffsetAtStoreTime(ctx, at.Queue, r.Time)
 		return offset, err
 	case AtOrBefore:
-		offset, _, err = at.Store.OffsetAtStoreTime(ctx, at.Queue, r.Time+1)
+		offset, _, err = at.Store.Search().OffsetAtStoreTime(ctx, at.Queue, r.Time+1)
 	}
 	if err != nil {
 		return 0, err

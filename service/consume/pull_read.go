@@ -116,41 +116,42 @@ func (p *puller) take(ctx context.Context, pulled *Pulled, got rocketcore.ReadRe
 	from := message.Offset(pulled.Next)
 	for i := range got.Batches {
 		found := &got.Batches[i]
-		err := p.at.Store.EachMessage(ctx, found, from, func(r *message.Record, attributes *message.Attributes) bool {
-			if !p.Wants(r) {
-				return true
-			}
-			offset := found.BaseOffset + message.Offset(r.OffsetDelta)
-			if !p.access.Visible(found, r) {
-				pulled.withhold(offset, "requires read on its original topic")
-				return true
-			}
-			times, settled := p.isAcknowledged(offset)
-			if settled {
-				return true
-			}
-			if pulled.Messages == p.limit {
-				pulled.Next, full = int64(offset), true
-				return false
-			}
-			m := p.show(found, r, attributes)
-			m.ReconsumeTimes += times
-			switch {
-			case !p.Matches(m):
-			case p.isOversized(m):
-				pulled.withhold(offset, "is too large for the RocketMQ protocol")
-			case pulled.Messages > 0 && pulled.Bytes+len(r.Value) > p.bytes || !p.Take(m):
-				pulled.Next, full = int64(offset), true
-				return false
-			default:
-				pulled.Messages++
-				pulled.Bytes += len(r.Value)
-			}
-			if p.OverBudget() {
-				pulled.Next, full = int64(offset)+1, true
-			}
-			return !full
-		})
+		err := p.at.Store.Decoder().EachMessage(ctx, found, from,
+			func(r *message.Record, attributes *message.Attributes) bool {
+				if !p.Wants(r) {
+					return true
+				}
+				offset := found.BaseOffset + message.Offset(r.OffsetDelta)
+				if !p.access.Visible(found, r) {
+					pulled.withhold(offset, "requires read on its original topic")
+					return true
+				}
+				times, settled := p.isAcknowledged(offset)
+				if settled {
+					return true
+				}
+				if pulled.Messages == p.limit {
+					pulled.Next, full = int64(offset), true
+					return false
+				}
+				m := p.show(found, r, attributes)
+				m.ReconsumeTimes += times
+				switch {
+				case !p.Matches(m):
+				case p.isOversized(m):
+					pulled.withhold(offset, "is too large for the RocketMQ protocol")
+				case pulled.Messages > 0 && pulled.Bytes+len(r.Value) > p.bytes || !p.Take(m):
+					pulled.Next, full = int64(offset), true
+					return false
+				default:
+					pulled.Messages++
+					pulled.Bytes += len(r.Value)
+				}
+				if p.OverBudget() {
+					pulled.Next, full = int64(offset)+1, true
+				}
+				return !full
+			})
 		if full {
 			return true, nil
 		}

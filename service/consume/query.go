@@ -140,9 +140,9 @@ func (s *Service) serveShardQuery(ctx context.Context, from rpc.Origin, q *shard
 		return out, err
 	}
 	out.LastPosition, out.LastTime = store.Applied()
-	find, begins := store.FindByKey, []int64{q.Begin}
+	find, begins := store.Search().FindByKey, []int64{q.Begin}
 	if q.Unique {
-		find, begins = store.FindByUniqueID, []int64{q.Begin, 0}
+		find, begins = store.Search().FindByUniqueID, []int64{q.Begin, 0}
 	}
 	options := rocketcore.FindOptions{End: q.End, Max: s.queryMax(q.Max), MaxBytes: queryBytes}
 	if t.MoveEpoch > 0 { // some matches may belong to other brokers
@@ -228,7 +228,7 @@ func (s *Service) View(ctx context.Context, v *View) (delivery.Message, error) {
 	missing := fault.New(fault.Internal,
 		"broker %q has no message at physical offset %d; it may have been deleted, or its partition has moved",
 		on.Name, int64(at))
-	found, ordinal, err := store.Resolve(ctx, at)
+	found, ordinal, err := store.Search().Resolve(ctx, at)
 	if errors.Is(err, rocketcore.ErrNotFound) || errors.Is(err, rocketcore.ErrUnknownQueue) {
 		return delivery.Message{}, missing
 	}
@@ -259,7 +259,7 @@ func (s *Service) viewed(
 	}
 	out, err := delivery.Message{}, missing
 	wanted := found.BaseOffset + message.Offset(ordinal)
-	reading := store.EachRecord(ctx, found, wanted, func(r *message.Record, lasting bool) bool {
+	reading := store.Decoder().EachRecord(ctx, found, wanted, func(r *message.Record, lasting bool) bool {
 		own := *r
 		if !lasting {
 			own = r.Clone()

@@ -32,7 +32,7 @@ func (s *Service) provideQueueMethods() {
 	s.storeTime = route.ProvideOnQueue(s.router, "queue store time", storeTime)
 	s.offsetAt = route.ProvideOnQueue(s.router, "queue offset at time",
 		func(ctx context.Context, at *route.Queue, ms int64) (message.Offset, error) {
-			offset, _, err := at.Store.OffsetAtStoreTime(ctx, at.Queue, ms)
+			offset, _, err := at.Store.Search().OffsetAtStoreTime(ctx, at.Queue, ms)
 			return offset, err
 		})
 	s.reset = route.ProvideOnQueue(s.router, "queue reset",
@@ -64,8 +64,9 @@ func (s *Service) StoreTime(ctx context.Context, q message.Queue, offset message
 }
 
 func storeTime(ctx context.Context, at *route.Queue, offset message.Offset) (int64, error) {
-	if _, remote := at.Store.RemoteTerm(at.Queue, offset); remote { // statistics must not wait for the object store
-		ms, _, err := at.Store.StoredAt(ctx, at.Queue, offset)
+	// Statistics must not wait for the object store.
+	if _, remote := at.Store.Search().RemoteTerm(at.Queue, offset); remote {
+		ms, _, err := at.Store.Search().StoredAt(ctx, at.Queue, offset)
 		return ms, err
 	}
 	got, err := at.Store.Read(ctx, at.Queue, offset, rocketcore.ReadOptions{MaxBytes: 1, MinOne: true, MaxBatches: 1})

@@ -109,7 +109,7 @@ func recordAt(
 	err = rocketcore.ErrNotFound
 	for i := range got.Batches {
 		found := &got.Batches[i]
-		failed := q.Store.EachRecord(ctx, found, at, func(r *message.Record, _ bool) bool {
+		failed := q.Store.Decoder().EachRecord(ctx, found, at, func(r *message.Record, _ bool) bool {
 			if found.BaseOffset+message.Offset(r.OffsetDelta) == at {
 				record = r.Clone()
 				source = delivery.SourceOf(img, q.Topic, found, r)

@@ -109,7 +109,7 @@ func (d *Service) serveByPosition(ctx context.Context, _ rpc.Origin, b *shardSen
 	if err != nil {
 		return match{}, err
 	}
-	found, ordinal, err := store.Lookup(ctx, message.Position(b.Position))
+	found, ordinal, err := store.Search().Lookup(ctx, message.Position(b.Position))
 	if errors.Is(err, rocketcore.ErrNotFound) || errors.Is(err, rocketcore.ErrUnknownQueue) {
 		return match{}, nil
 	}
@@ -135,7 +135,7 @@ func matchRecord(
 	if b.MessageID == "" {
 		return match{Found: at.Home().Name == b.Broker}, nil
 	}
-	records, err := store.Records(found)
+	records, err := store.Decoder().Records(found)
 	i := slices.IndexFunc(records, func(r message.Record) bool { return int(r.OffsetDelta) == ordinal })
 	if err != nil || i < 0 {
 		return match{}, err

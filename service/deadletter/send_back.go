@@ -53,7 +53,7 @@ func (d *Service) SendBack(ctx context.Context, b *SendBack) error {
 	if err != nil {
 		return err
 	}
-	found, ordinal, err := store.Lookup(ctx, message.Position(b.Position))
+	found, ordinal, err := store.Search().Lookup(ctx, message.Position(b.Position))
 	if err != nil {
 		return notSent(b.Position, err)
 	}
@@ -93,7 +93,7 @@ func (d *Service) copyFailed(
 ) error {
 	at := found.Position + message.Position(ordinal)
 	position := int64(at)
-	records, err := store.Records(found)
+	records, err := store.Decoder().Records(found)
 	if err != nil {
 		return err
 	}

@@ -99,7 +99,7 @@ func AttributesOf(found *rocketcore.Found) ([]message.Attributes, error) {
 
 // First returns the first message of a batch, with its attributes.
 func First(store *rocketcore.Store, found *rocketcore.Found) (message.Message, error) {
-	records, err := store.Records(found)
+	records, err := store.Decoder().Records(found)
 	if err != nil {
 		return message.Message{}, err
 	}

@@ -79,7 +79,7 @@ func (s *Service) Local(ctx context.Context, p Position) *Lag {
 		Offset: max(position, -1), Behind: b.Lag, Skipped: b.Skipped, Next: b.Next, End: bounds.End, Bounded: true,
 	}
 	if b.Lag > 0 {
-		if at, ok, err := store.StoredAt(ctx, p.Queue, b.Next); err == nil && ok {
+		if at, ok, err := store.Search().StoredAt(ctx, p.Queue, b.Next); err == nil && ok {
 			l.Since = at
 		}
 	}

@@ -17,7 +17,7 @@ const maxRanges = 2048
 func (src *source) tiered(
 	ctx context.Context, q message.Queue, from message.Offset,
 ) ([]rocketcore.TieredRange, []rocketcore.EpochStart) {
-	ranges, _ := src.store.TieredRanges(q) // without them, the records are copied
+	ranges, _ := src.store.Tiers().Ranges(q) // without them, the records are copied
 	ranges = slices.DeleteFunc(ranges, func(r rocketcore.TieredRange) bool { return r.To <= from })
 	ranges = ranges[:min(len(ranges), maxRanges)]
 	if len(ranges) == 0 || ranges[0].From < from {
@@ -25,7 +25,7 @@ func (src *source) tiered(
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
 	defer cancel()
-	ranges = src.store.VerifiedRanges(ctx, q, ranges)
+	ranges = src.store.Tiers().VerifiedRanges(ctx, q, ranges)
 	if len(ranges) == 0 {
 		return nil, nil
 	}
@@ -55,7 +55,7 @@ func (c *copier) adopt(ctx context.Context, got *records) (err error) {
 	if err := c.store.AdoptEpochs(ctx, c.queue, c.incoming(), got.Epochs); err != nil {
 		return err
 	}
-	if err := c.store.AdoptRanges(ctx, c.queue, got.Start, got.Ranges); err != nil {
+	if err := c.store.Tiers().AdoptRanges(ctx, c.queue, got.Start, got.Ranges); err != nil {
 		return err
 	}
 	c.writer, err = c.store.MirrorWriter(c.queue, c.move)

@@ -83,7 +83,7 @@ func (p *Service) Recall(ctx context.Context, r *Recall) (string, error) {
 			}
 		}
 		// Only an operator can deliver a message before it is due, so any other message has been recalled.
-		delivered, err := store.FindByUniqueID(ctx, message.TopicID(t.ID), h.UniqKey, rocketcore.FindOptions{})
+		delivered, err := store.Search().FindByUniqueID(ctx, message.TopicID(t.ID), h.UniqKey, rocketcore.FindOptions{})
 		if err != nil {
 			return "", err
 		}
@@ -219,7 +219,7 @@ func isDelayed(ctx context.Context, store *rocketcore.Store, d *rocketcore.Delay
 	if err != nil {
 		return false, err
 	}
-	records, err := store.Records(&found)
+	records, err := store.Decoder().Records(&found)
 	if err != nil {
 		return false, err
 	}
