@@ -111,8 +111,8 @@ func TestQueuesFollowTheMetadata(t *testing.T) {
 	if err := put(t, b, kept, 2); err != nil {
 		t.Error(err)
 	}
-	if store, _ := (node{b}).Store(0); len(store.Queues()) != 3 {
-		t.Errorf("the shard holds %v", store.Queues())
+	if store, _ := (node{b}).Store(0); len(store.Queues().List()) != 3 {
+		t.Errorf("the shard holds %v", store.Queues().List())
 	}
 }
 
@@ -123,14 +123,14 @@ func TestStartupReconcilesQueues(t *testing.T) {
 	gone, kept := ensure(t, b, "gone", 2), ensure(t, b, "kept", 2)
 	store, _ := node{b}.Store(0)
 	// Simulate a crash after the metadata changed and before the shard applied the change.
-	must.OK(t, store.DeleteQueues(testContext(t), []message.Queue{queue(kept, 0)}))
+	must.OK(t, store.Queues().Delete(testContext(t), []message.Queue{queue(kept, 0)}))
 	stray := message.Queue{Topic: message.TopicID{9}, Number: 7}
-	must.OK(t, store.OpenQueues(testContext(t), []message.Queue{stray}))
+	must.OK(t, store.Queues().Open(testContext(t), []message.Queue{stray}))
 	must.OK(t, controller.DeleteTopic(testContext(t), node{b}, gone.Name, ""))
 	must.OK(t, b.Close())
 	b = open(t, testOptions(fs))
 	store, _ = node{b}.Store(0)
-	held := store.Queues()
+	held := store.Queues().List()
 	if len(held) != 2 || held[0] != queue(kept, 0) || held[1] != queue(kept, 1) {
 		t.Errorf("the shard holds %v, topic kept is %x", held, kept.ID)
 	}

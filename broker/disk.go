@@ -185,12 +185,12 @@ func (s *shards) relieve(ctx context.Context, d *diskWatch) (dropped int64, more
 		if s.b.dirs.of(id).disk != d || d.monitor.State().Level == diskspace.Normal && !store.Log().FollowerStarved() {
 			continue
 		}
-		again, err := store.Relieve(ctx)
+		again, err := store.Space().Relieve(ctx)
 		if err != nil && ctx.Err() == nil && time.Since(d.reliefWarned) > time.Minute {
 			d.reliefWarned = time.Now()
 			s.b.log.Warn("failed to reclaim disk space", "shard", id, "err", err)
 		}
-		dropped, more = dropped+store.Dropped(), more || again
+		dropped, more = dropped+store.Space().Dropped(), more || again
 	}
 	return dropped, more
 }

@@ -47,7 +47,7 @@ func (s *shards) reportUsage(show metrics.Show) {
 	var data int64
 	for id, store := range *s.open.Load() {
 		if s.b.dirs.of(id).disk == s.b.dirs.fullest() {
-			data += store.DiskBytes()
+			data += store.Space().DiskBytes()
 		}
 	}
 	show(diskData, float64(data))
@@ -62,7 +62,7 @@ func (s *shards) usage(ctx context.Context) (all []topicUsage) {
 	type sizes struct{ kept, delayed int64 }
 	topics := map[image.UUID]sizes{}
 	for _, store := range *s.open.Load() {
-		for _, u := range store.Usage(ctx) {
+		for _, u := range store.Space().Usage(ctx) {
 			sum := topics[image.UUID(u.Queue.Topic)]
 			topics[image.UUID(u.Queue.Topic)] = sizes{sum.kept + u.Kept, sum.delayed + u.Delayed}
 		}

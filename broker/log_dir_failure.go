@@ -226,7 +226,7 @@ func (s *shards) reserve(id image.ShardID, bytes int64) bool {
 		if store, open := s.store(other); !open {
 			reserved[at.dir] += at.incoming
 		} else if exists && shard.Moving() {
-			reserved[at.dir] += max(at.incoming-store.DiskBytes(), 0)
+			reserved[at.dir] += max(at.incoming-store.Space().DiskBytes(), 0)
 		}
 	}
 	candidates := l.preferred()

@@ -47,7 +47,7 @@ func twoDirs(t *testing.T) config.Options {
 // records returns the number of records that a node can serve.
 func records(b *Broker) (n int64) {
 	for _, store := range *b.shards.open.Load() {
-		for _, q := range store.Queues() {
+		for _, q := range store.Queues().List() {
 			bounds, _ := store.Bounds(q) // the queue exists
 			n += int64(bounds.End)
 		}

@@ -21,8 +21,8 @@ func (a *assigner) openQueues(ctx context.Context, store *rocketcore.Store, queu
 			}
 		}
 	}
-	if _, err := store.BeginMirror(ctx, mirror.Generation, mirrored); err != nil {
+	if _, err := store.Mirrors().Begin(ctx, mirror.Generation, mirrored); err != nil {
 		return err
 	}
-	return store.OpenQueues(ctx, queues)
+	return store.Queues().Open(ctx, queues)
 }

@@ -53,7 +53,7 @@ func TestStoredInvalidUTF8Names(t *testing.T) {
 		committed := []rocketcore.CommittedOffset{
 			{Queue: queue(topic, 0), Offset: message.Offset(5 - i), LeaderEpoch: -1},
 		}
-		must.OK(t, store.CommitOffsets(testContext(t), group, committed))
+		must.OK(t, store.Offsets().Commit(testContext(t), group, committed))
 	}
 	name := "caf\xe9"
 	change := &controller.AlterNodeSettings{

@@ -45,7 +45,7 @@ func (m *loadMeter) measure(
 
 func sampleLoad(store *rocketcore.Store, last *loadSample, window time.Duration) (*loadSample, kraft.ShardLoad) {
 	var sizes []rocketcore.Size
-	store.EachSize(func(s rocketcore.Size) { sizes = append(sizes, s) })
+	store.Queues().EachSize(func(s rocketcore.Size) { sizes = append(sizes, s) })
 	if last == nil || last.store != store {
 		last = &loadSample{}
 	}

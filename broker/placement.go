@@ -71,7 +71,7 @@ func (b *Broker) usage() kraft.Usage {
 	if f := b.serving.Load(); f != nil {
 		u.Routes = f.clients.CachedRoutes()
 		for id, store := range *b.shards.open.Load() {
-			u.Shards[id] = store.DiskBytes()
+			u.Shards[id] = store.Space().DiskBytes()
 		}
 		u.Loads = b.shards.load.measure(*b.shards.open.Load(), 4*b.now().Placement.BalancerInterval)
 		for _, p := range f.service.Moves.Progress() {

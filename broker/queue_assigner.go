@@ -127,7 +127,7 @@ func (a *assigner) addChanges(img *image.Image) {
 func (t *task) compare(img *image.Image, id image.ShardID) {
 	held := map[message.Queue]bool{}
 	t.open, t.gone = nil, nil
-	for _, q := range t.store.Queues() {
+	for _, q := range t.store.Queues().List() {
 		held[q] = true
 		if !belongs(img, id, q) {
 			t.gone = append(t.gone, q)
@@ -160,7 +160,7 @@ func (a *assigner) perform(ctx context.Context, t *task, img *image.Image, id im
 		return !belongs(img, id, q) // deleted or moved before it was opened
 	})
 	t.gone = slices.DeleteFunc(t.gone, func(q message.Queue) bool {
-		return t.store.MoveOf(q).Phase != rocketcore.NotMoving // package move deletes it
+		return t.store.Moves().Of(q).Phase != rocketcore.NotMoving // package move deletes it
 	})
 	if len(t.open)+len(t.gone) == 0 {
 		return nil
@@ -202,7 +202,7 @@ func (a *assigner) apply(ctx context.Context, t *task, id image.ShardID) error {
 	}
 	for len(t.gone) > 0 {
 		n := min(len(t.gone), batch)
-		if err := t.store.DeleteQueues(ctx, t.gone[:n]); err != nil {
+		if err := t.store.Queues().Delete(ctx, t.gone[:n]); err != nil {
 			return fmt.Errorf("deleting queues: %w", err)
 		}
 		t.gone = t.gone[n:]

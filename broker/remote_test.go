@@ -349,7 +349,7 @@ func TestSweepRepairsOrReportsMissingObjects(t *testing.T) {
 			c.Errorf("the log has no remedy:\n%s", c.log.String())
 		}
 		c.topic("local", evictSoon)
-		_, err := c.leader(evicted, 0).Trim(c.Context(), queue(evicted, 0), 1)
+		_, err := c.leader(evicted, 0).Queues().Trim(c.Context(), queue(evicted, 0), 1)
 		must.OK(c, err)
 		c.wantRows("duolog_remote_lost_offsets", "")
 		bubble.Sleep(3 * time.Second)

@@ -78,7 +78,7 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 	}
 	if dir == "merged" {
 		s.onLeader("trim", func(store *rocketcore.Store) error {
-			_, err := store.Trim(testContext(t), queue(filler, 0), fillers)
+			_, err := store.Queues().Trim(testContext(t), queue(filler, 0), fillers)
 			return err
 		})
 	}
@@ -89,7 +89,7 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 			store, _ := b.shards.store(s.shard())
 			must.OK(t,
 				errors.Join(store.Log().Checkpoint(), store.Compactor().Compact(testContext(t)),
-					store.Retain(testContext(t))))
+					store.Space().Retain(testContext(t))))
 			file, _ := s.find(b, storedRecords-1)
 			return file != "" && (dir == "files" || store.Log().Segments()[0].Packed)
 		})

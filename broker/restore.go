@@ -25,9 +25,9 @@ func (b *Broker) reconcileRestored(ctx context.Context) error {
 	}
 	lowered := 0
 	for _, store := range *b.shards.open.Load() {
-		for _, group := range store.Groups() {
+		for _, group := range store.Offsets().Groups() {
 			var beyond []rocketcore.CommittedOffset
-			for _, p := range store.GroupOffsets(group) {
+			for _, p := range store.Offsets().OfGroup(group) {
 				if end, known := b.endOf(p); known && p.Offset > end {
 					p.Offset = end
 					p.LeaderEpoch = -1
@@ -38,7 +38,7 @@ func (b *Broker) reconcileRestored(ctx context.Context) error {
 			if len(beyond) == 0 {
 				continue
 			}
-			if err := store.CommitOffsets(ctx, group, beyond); err != nil {
+			if err := store.Offsets().Commit(ctx, group, beyond); err != nil {
 				return fmt.Errorf("committed offsets of group %q after a restore: %w", group, err)
 			}
 			lowered += len(beyond)

@@ -20,13 +20,13 @@ func TestRestoreRewindsOffsetsBeyondEnd(t *testing.T) {
 	}
 	progress := func(b *Broker, number int) int64 {
 		store, _ := node{b}.Store(0)
-		p, _ := store.CommittedOffset("billing", queue(topic, number))
+		p, _ := store.Offsets().Get("billing", queue(topic, number))
 		return int64(p.Offset)
 	}
 	commit := func(b *Broker) {
 		t.Helper()
 		store, _ := node{b}.Store(0)
-		err := store.CommitOffsets(testContext(t), "billing",
+		err := store.Offsets().Commit(testContext(t), "billing",
 			[]rocketcore.CommittedOffset{{Queue: queue(topic, 0), Offset: 5}, {Queue: queue(topic, 1), Offset: 0}})
 		must.OK(t, err)
 	}

@@ -36,7 +36,7 @@ func writeOrphan(t *testing.T, b *Broker, topic *image.Topic, number int, produc
 	t.Helper()
 	store, _ := node{b}.Store(topic.Queues[number].Shard)
 	q := queue(topic, number)
-	_, ticket, err := store.InTransaction(testContext(t), q, producer, epoch)
+	_, ticket, err := store.Transactions().IsOpen(testContext(t), q, producer, epoch)
 	must.OK(t, err)
 	batch := message.Build([]message.Record{{Value: []byte(value), Timestamp: 1}}, message.BuildOptions{
 		Producer: &message.Producer{ID: producer, Epoch: epoch}, Transactional: true,
@@ -79,7 +79,7 @@ func TestRestoreCompletesTransactions(t *testing.T) {
 		b = open(t, testOptions(fs))
 		store, _ := node{b}.Store(0)
 		open := 0
-		for _, producers := range store.Producers([]message.Queue{queue(topic, 0), queue(topic, 1), queue(topic, 2),
+		for _, producers := range store.Queues().Producers([]message.Queue{queue(topic, 0), queue(topic, 1), queue(topic, 2),
 			queue(topic, 3)}) {
 			for _, p := range producers {
 				if p.Transaction >= 0 {

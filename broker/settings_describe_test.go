@@ -91,7 +91,7 @@ func TestTopicConfigsTakeEffect(t *testing.T) {
 	bounds := func() rocketcore.Bounds {
 		t.Helper()
 		store, _ := node{b}.Store(topic.Queues[0].Shard)
-		must.OK(t, store.Retain(testContext(t)))
+		must.OK(t, store.Space().Retain(testContext(t)))
 		bounds, err := store.Bounds(queue(topic, 0))
 		must.OK(t, err)
 		return bounds

@@ -33,14 +33,14 @@ func TestLagMetrics(t *testing.T) {
 		must.OK(t, put(t, b, topic, 1))
 	}
 	store, _ := node{b}.Store(topic.Queues[1].Shard)
-	if _, err := store.Trim(testContext(t), queue(topic, 1), 2); err != nil {
+	if _, err := store.Queues().Trim(testContext(t), queue(topic, 1), 2); err != nil {
 		t.Fatal(err)
 	}
 	progress := []rocketcore.CommittedOffset{
 		{Queue: queue(topic, 0), LeaderEpoch: -1}, {Queue: queue(topic, 1), Offset: 1, LeaderEpoch: -1},
 	}
-	must.OK(t, store.CommitOffsets(testContext(t), "billing", progress))
-	store.Delivered(queue(topic, 1), "billing", 1, 70)
+	must.OK(t, store.Offsets().Commit(testContext(t), "billing", progress))
+	store.Stats().CountDelivery(queue(topic, 1), "billing", 1, 70)
 	for name, want := range map[string]string{
 		"duolog_topic_records_total":            `{topic="orders"} 5`,
 		"duolog_group_lag_records":              `{group="billing",topic="orders"} 3`,
@@ -86,8 +86,8 @@ func TestMetricSeriesAreContiguous(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		topic := ensure(t, b, name, 2)
 		store, _ := node{b}.Store(topic.Queues[0].Shard)
-		store.Delivered(queue(topic, 0), "billing", 1, 70)
-		must.OK(t, store.CommitOffsets(testContext(t), "billing",
+		store.Stats().CountDelivery(queue(topic, 0), "billing", 1, 70)
+		must.OK(t, store.Offsets().Commit(testContext(t), "billing",
 			[]rocketcore.CommittedOffset{{Queue: queue(topic, 0), LeaderEpoch: -1}}))
 	}
 	w := httptest.NewRecorder()

@@ -75,7 +75,7 @@ func kept(t *testing.T, b *Broker, name string, had int) (values []string) {
 			t.Fatalf("topic %s gets no record", name)
 		}
 	}
-	must.OK(t, store.Retain(testContext(t)))
+	must.OK(t, store.Space().Retain(testContext(t)))
 	bounds, err := store.Bounds(q)
 	must.OK(t, err)
 	for at := bounds.Start; at < bounds.End; {

@@ -82,7 +82,7 @@ func (f *Front) planTrim(img *image.Image, topic *image.Topic, err error,
 }
 
 func (t *trims) run(ctx context.Context, store *rocketcore.Store) {
-	for i, trimmed := range store.TrimAll(ctx, t.requests) {
+	for i, trimmed := range store.Queues().TrimAll(ctx, t.requests) {
 		setTrimResult(t.results[i], trimmed)
 	}
 }

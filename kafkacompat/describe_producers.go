@@ -61,7 +61,7 @@ func (f *Front) describeProducers(_ context.Context, r *kafka.Request) (kafka.Re
 
 // fillProducers scans a shard's producers once for all requested partitions.
 func fillProducers(store *rocketcore.Store, parts map[message.Queue]*kmsg.DescribeProducersResponseTopicPartition) {
-	for q, producers := range store.Producers(slices.Collect(maps.Keys(parts))) {
+	for q, producers := range store.Queues().Producers(slices.Collect(maps.Keys(parts))) {
 		part := parts[q]
 		for _, p := range producers {
 			out := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()

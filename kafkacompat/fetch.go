@@ -151,7 +151,7 @@ func (x *fetch) delivered() {
 		p := &x.parts[i]
 		if p.records > 0 {
 			x.front.read.Add(int64(p.records))
-			p.partition.store.Delivered(p.partition.queue, "", p.records, p.bytes)
+			p.partition.store.Stats().CountDelivery(p.partition.queue, "", p.records, p.bytes)
 		}
 		x.front.followerReads.count(p)
 	}

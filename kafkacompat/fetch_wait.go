@@ -111,7 +111,7 @@ func (x *fetch) watch() {
 		}
 		p.watched = true
 		if p.partition.groups != nil {
-			p.partition.store.WatchGroups(&p.watch, x.notify, int64(p.seen))
+			p.partition.store.Records().Watch(&p.watch, x.notify, int64(p.seen))
 		} else {
 			p.partition.store.Watch(&p.watch, x.notify, p.partition.queue, p.seen, x.isolation)
 		}

@@ -55,7 +55,7 @@ func openGroupNode(t *testing.T, o setup) *groupNode {
 		for i := range topic.Queues {
 			queues = append(queues, message.Queue{Topic: topic.ID, Number: int32(i)})
 		}
-		if err := n.store.OpenQueues(context.Background(), queues); err != nil {
+		if err := n.store.Queues().Open(context.Background(), queues); err != nil {
 			t.Error(err)
 		}
 	}

@@ -442,7 +442,7 @@ func TestOffsetDelete(t *testing.T) {
 		got.Topics[1].Partitions[0].ErrorCode != unknownTopicOrPartition {
 		t.Errorf("%+v", got)
 	}
-	if p := n.store.GroupOffsets("g"); len(p) != 1 || p[0].Queue.Number != 0 {
+	if p := n.store.Offsets().OfGroup("g"); len(p) != 1 || p[0].Queue.Number != 0 {
 		t.Errorf("left: %+v", p)
 	}
 }
@@ -460,7 +460,7 @@ func TestOldRetention(t *testing.T) {
 			{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}},
 		}
 		roundTrip(t, c, req, version, kmsg.NewPtrOffsetCommitResponse())
-		if p, ok := n.store.CommittedOffset(req.Group, message.Queue{Topic: message.TopicID(orders.ID)}); !ok ||
+		if p, ok := n.store.Offsets().Get(req.Group, message.Queue{Topic: message.TopicID(orders.ID)}); !ok ||
 			p.Expires != want {
 			t.Errorf("v%d: %+v, %v", version, p, ok)
 		}

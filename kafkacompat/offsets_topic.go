@@ -128,7 +128,7 @@ func (g *groupLogs) attach(p *partition) {
 	}
 	log, ok := g.logs.Load(p.store)
 	if !ok {
-		log, _ = g.logs.LoadOrStore(p.store, grouplog.New(p.store, g.topicName))
+		log, _ = g.logs.LoadOrStore(p.store, grouplog.New(p.store.Records(), p.store.Offsets(), g.topicName))
 	}
 	p.groups = log.(*grouplog.Log)
 }

@@ -122,7 +122,7 @@ func TestMonitorsReadGroups(t *testing.T) {
 	commitOffset(t, c, "billing", joined.MemberID, 1, orders, 0, 6)
 	follower.wants("billing orders/0=5", "billing orders/0=6")
 	queue := message.Queue{Topic: message.TopicID(orders.ID), Number: 1}
-	if err := n.store.CommitOffsets(t.Context(), "CID_shipping",
+	if err := n.store.Offsets().Commit(t.Context(), "CID_shipping",
 		[]rocketcore.CommittedOffset{{Queue: queue, Offset: 7, LeaderEpoch: -1}}); err != nil {
 		t.Fatal(err)
 	}

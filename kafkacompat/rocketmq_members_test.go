@@ -53,11 +53,11 @@ func TestRocketMQMembersAreDescribed(t *testing.T) {
 	orders := n.node.create("orders", 2)
 	n.loaded()
 	for _, name := range []string{"known", "idle"} {
-		n.store.CommitLater(name, rocketcore.CommittedOffset{
+		n.store.Offsets().CommitLater(name, rocketcore.CommittedOffset{
 			Queue: message.Queue{Topic: message.TopicID(orders.ID)}, Offset: 1, LeaderEpoch: -1, Rewind: true,
 		})
 	}
-	if err := n.store.FlushOffsets(t.Context()); err != nil {
+	if err := n.store.Offsets().Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 

@@ -213,7 +213,7 @@ func (m *shareMember) applyPartitionAcks(ctx context.Context, a *partitionAcks) 
 	key, rules := m.key, &m.rules
 	var items []rocketcore.Acknowledgement
 	var exhausted []rocketcore.ExhaustedRecord
-	leased, _ := a.partition.store.LeaseProgress(key.Group, a.partition.queue)
+	leased, _ := a.partition.store.Leases().Progress(key.Group, a.partition.queue)
 	holder := shareHolder(key.Member)
 	for i := range a.batches {
 		b := &a.batches[i]
@@ -224,7 +224,7 @@ func (m *shareMember) applyPartitionAcks(ctx context.Context, a *partitionAcks) 
 		case last >= leased.Next:
 			return faultf(invalidRequest, "offset %d has not been acquired", last)
 		}
-		next, leases := first, a.partition.store.OpenLeases(key.Group, a.partition.queue, first, last)
+		next, leases := first, a.partition.store.Leases().ListOpen(key.Group, a.partition.queue, first, last)
 		items = slices.Grow(items, len(leases))
 		for _, open := range leases {
 			if err := onlyGaps(b, next, open.Offset); err != nil {
@@ -254,7 +254,7 @@ func (m *shareMember) applyPartitionAcks(ctx context.Context, a *partitionAcks) 
 	if len(items) == 0 {
 		return nil
 	}
-	errs, _, err := a.partition.store.Acknowledge(ctx, key.Group, a.partition.queue, items)
+	errs, _, err := a.partition.store.Leases().Acknowledge(ctx, key.Group, a.partition.queue, items)
 	for i := 0; i < len(errs) && err == nil; i++ {
 		err = errs[i]
 	}
@@ -323,7 +323,7 @@ func (m *shareMember) closeSession(ctx context.Context, opened uint64) {
 		}
 		var items []rocketcore.Acknowledgement
 		var exhausted []rocketcore.ExhaustedRecord
-		for _, open := range p.store.OpenLeases(key.Group, q, 0, math.MaxInt64-1) {
+		for _, open := range p.store.Leases().ListOpen(key.Group, q, 0, math.MaxInt64-1) {
 			if open.Holder != holder {
 				continue
 			}
@@ -344,7 +344,7 @@ func (m *shareMember) giveBack(ctx context.Context, p *partition, items []rocket
 	if len(items) == 0 {
 		return false
 	}
-	_, _, err := p.store.Acknowledge(ctx, m.key.Group, p.queue, items)
+	_, _, err := p.store.Leases().Acknowledge(ctx, m.key.Group, p.queue, items)
 	if err != nil && ctx.Err() == nil {
 		m.front.log.Warn("cannot release records of departed share group member; they stay locked until the lock expires",
 			"group", m.key.Group, "topic", p.name, "partition", p.queue.Number, "reason", err)

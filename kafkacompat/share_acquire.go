@@ -192,7 +192,7 @@ func (x *shareFetch) finish(p *sharePartition) {
 	x.records += len(got.Records)
 	if len(got.Records) > 0 {
 		x.front.read.Add(int64(len(got.Records)))
-		p.partition.store.Delivered(p.queue, x.key.Group, len(got.Records), len(p.batches))
+		p.partition.store.Stats().CountDelivery(p.queue, x.key.Group, len(got.Records), len(p.batches))
 	}
 }
 

@@ -78,7 +78,7 @@ func TestShareGroupDeadLetters(t *testing.T) {
 				t.Errorf("deliveries are %q, want %q", deliveries, want)
 			}
 			bubble.Eventually(t, func() bool {
-				committed, ok := d.node.store.Load().CommittedOffset("billing", message.Queue{Topic: orders.ID})
+				committed, ok := d.node.store.Load().Offsets().Get("billing", message.Queue{Topic: orders.ID})
 				return ok && committed.Offset == 3
 			})
 

@@ -48,7 +48,7 @@ func openNode(t testing.TB, o setup) *testServer {
 		for i := range topic.Queues {
 			queues = append(queues, message.Queue{Topic: topic.ID, Number: int32(i)})
 		}
-		if err := store.OpenQueues(context.Background(), queues); err != nil {
+		if err := store.Queues().Open(context.Background(), queues); err != nil {
 			t.Error(err)
 		}
 	}

@@ -81,7 +81,7 @@ func (f *Front) writeMarker(
 		Commit: m.Committed, Bumped: m.TransactionVersion >= bumpedSince,
 	}
 	for store, s := range shards {
-		errs, err := store.EndTransaction(ctx, end, s.queues)
+		errs, err := store.Transactions().End(ctx, end, s.queues)
 		for i, part := range s.out {
 			part.ErrorCode = codeOf(err)
 			if err == nil {

@@ -131,7 +131,7 @@ func (s *Service) serveOffsets(ctx context.Context, from rpc.Origin, r *offsetsR
 		for _, o := range part {
 			c.Commit(r.Group, o)
 		}
-		if err := store.Coordinate(ctx, c.Change); err != nil {
+		if err := store.Records().Write(ctx, c.Change); err != nil {
 			return out, err
 		}
 	}

@@ -191,11 +191,11 @@ func (c *copier) synchronize(ctx context.Context) error {
 	// The command for the first queue changes nothing, but follows the commands that an earlier session left in flight.
 	var queues []message.Queue
 	for i, p := range c.assigned {
-		if _, known := c.store.Mirrored(p.queue); i == 0 || !known && p.job != trailing {
+		if _, known := c.store.Mirrors().State(p.queue); i == 0 || !known && p.job != trailing {
 			queues = append(queues, p.queue)
 		}
 	}
-	_, err := c.store.BeginMirror(ctx, Generation, queues)
+	_, err := c.store.Mirrors().Begin(ctx, Generation, queues)
 	return err
 }
 
@@ -222,10 +222,10 @@ func (c *copier) stopPartitions(ctx context.Context) error {
 	var writers []*rocketcore.MirrorWriter
 	var reports []controller.MirrorReport
 	for _, p := range c.assigned {
-		if state, _ := c.store.Mirrored(p.queue); p.job != stopping || !state.Active {
+		if state, _ := c.store.Mirrors().State(p.queue); p.job != stopping || !state.Active {
 			continue
 		}
-		w, err := c.store.MirrorWriter(p.queue, Generation)
+		w, err := c.store.Mirrors().Writer(p.queue, Generation)
 		if err != nil {
 			return err
 		}
@@ -343,7 +343,7 @@ func (c *copier) trim(ctx context.Context, cursors []*source.Cursor, byCursor ma
 			wanted, owners = append(wanted, rocketcore.TrimRequest{Queue: p.queue, To: to}), append(owners, p)
 		}
 	}
-	for i, result := range c.store.TrimAll(ctx, wanted) {
+	for i, result := range c.store.Queues().TrimAll(ctx, wanted) {
 		if result.Err == nil { // otherwise the next round repeats it
 			owners[i].start = int64(result.Start)
 		}

@@ -25,7 +25,7 @@ func lateKey(q message.Queue) string {
 
 // lateOffset returns the next offset to read from the source of a promoted partition.
 func lateOffset(store *rocketcore.Store, q message.Queue, p *image.MirrorPartition) int64 {
-	if value, ok := store.State(lateKey(q)); ok && len(value) == 8 {
+	if value, ok := store.Records().Get(lateKey(q)); ok && len(value) == 8 {
 		return int64(binary.LittleEndian.Uint64(value))
 	}
 	return p.End
@@ -64,7 +64,7 @@ func (p *partition) appendLate(ctx context.Context, chunk *source.Chunk) error {
 		return nil
 	}
 	change.Put(lateKey(p.queue), binary.LittleEndian.AppendUint64(nil, uint64(next)))
-	if err := store.Coordinate(ctx, change); err != nil {
+	if err := store.Records().Write(ctx, change); err != nil {
 		return err
 	}
 	p.cursor.Offset = next
@@ -79,7 +79,7 @@ const lateRecordsPerChange = 1000
 func (s *Service) dropLateRecords(ctx context.Context, store *rocketcore.Store) {
 	obsolete := func() (keys []string) {
 		img := s.Image()
-		_ = store.States(latePrefix, func(key string, _ []byte) error { // the function never fails
+		_ = store.Records().Each(latePrefix, func(key string, _ []byte) error { // the function never fails
 			encoded, _, _ := strings.Cut(key[len(latePrefix):], "/")
 			id, _ := image.ParseUUID(encoded)
 			if topic, ok := img.TopicByID(id); ok {
@@ -102,7 +102,7 @@ func (s *Service) dropLateRecords(ctx context.Context, store *rocketcore.Store) 
 		for _, key := range keys[:min(len(keys), lateRecordsPerChange)] {
 			change.Delete(key)
 		}
-		if store.Coordinate(ctx, change) != nil {
+		if store.Records().Write(ctx, change) != nil {
 			return
 		}
 	}

@@ -62,7 +62,7 @@ func (p *partition) begin(ctx context.Context) (err error) {
 		p.cursor.Offset = lateOffset(store, p.queue, p.placed)
 		return nil
 	}
-	if p.writer, err = store.MirrorWriter(p.queue, Generation); err != nil {
+	if p.writer, err = store.Mirrors().Writer(p.queue, Generation); err != nil {
 		return err
 	}
 	bounds, err := store.Bounds(p.queue)

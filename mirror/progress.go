@@ -47,7 +47,7 @@ func (s *Service) serveProgress(ctx context.Context, from rpc.Origin, r *mirrorR
 		for i := range t.Partitions {
 			placed := &t.Partitions[i]
 			q := queueOf(t, placed)
-			state, known := store.Mirrored(q)
+			state, known := store.Mirrors().State(q)
 			bounds, err := store.Bounds(q)
 			if at, exists := route.Locate(img, q); !exists || at.Shard.ID != from.Shard || !known || err != nil {
 				continue

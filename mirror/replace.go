@@ -234,12 +234,12 @@ func (s *Service) serveInspection(ctx context.Context, from rpc.Origin, r *inspe
 	states := make([]queueState, len(r.Queues))
 	for i, q := range r.Queues {
 		if r.Freeze != nil {
-			if err := store.SetFrozen(ctx, q, *r.Freeze); err != nil {
+			if err := store.Mirrors().SetFrozen(ctx, q, *r.Freeze); err != nil {
 				return nil, err
 			}
 		}
-		half := len(store.PreparedIn(q)) // first, because a commit turns a half message into a record
-		summary, err := store.Summary(q)
+		half := len(store.HalfMessages().InQueue(q)) // first, because a commit turns a half message into a record
+		summary, err := store.Queues().Summary(q)
 		if err != nil {
 			return nil, err
 		}

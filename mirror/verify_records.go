@@ -147,7 +147,7 @@ func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, at *records
 	out := recordsResponse{Next: *at}
 	out.Next.Offset = max(at.Offset, int64(bounds.Start))
 	if at.Until == 0 {
-		state, _ := store.Mirrored(q)
+		state, _ := store.Mirrors().State(q)
 		out.Next.Until = int64(state.Until)
 		if placed.Stopped {
 			out.Next.Until = placed.End // the abort markers of a failover follow

@@ -21,12 +21,12 @@ import (
 // delayedMessage returns the only pending delayed message.
 func (n *testNode) delayedMessage() (message.Message, rocketcore.Delayed) {
 	n.t.Helper()
-	list, err := n.store.Delayed(n.t.Context(), rocketcore.DelayedOptions{})
+	list, err := n.store.Timers().List(n.t.Context(), rocketcore.DelayedOptions{})
 	must.OK(n.t, err)
 	if len(list) != 1 {
 		n.t.Fatalf("%d messages wait, want one", len(list))
 	}
-	found, err := n.store.ReadDelayed(context.Background(), list[0])
+	found, err := n.store.Timers().Read(context.Background(), list[0])
 	must.OK(n.t, err)
 	records, err := n.store.Decoder().Records(&found)
 	must.OK(n.t, err)
@@ -123,7 +123,7 @@ func TestDelayProperties(t *testing.T) {
 		if id := field(t, response, "msgId"); id != "id" {
 			t.Errorf("%s: recalled %q", name, id)
 		}
-		if n.store.Pending() != 0 {
+		if n.store.Timers().Pending() != 0 {
 			t.Errorf("%s: it still waits", name)
 		}
 	}

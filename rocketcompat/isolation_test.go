@@ -19,7 +19,7 @@ func TestPullsSeeCommittedMessages(t *testing.T) {
 	wantCode(t, c.call(sendV2("T", 0, "first", "")), remoting.Success)
 	write := func(id int64) {
 		t.Helper()
-		_, requested, err := n.store.InTransaction(t.Context(), q, id, 0)
+		_, requested, err := n.store.Transactions().IsOpen(t.Context(), q, id, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -32,7 +32,7 @@ func TestPullsSeeCommittedMessages(t *testing.T) {
 	}
 	end := func(id int64, commit bool) {
 		t.Helper()
-		if errs, err := n.store.EndTransaction(t.Context(), rocketcore.TransactionEnd{ProducerID: id, Commit: commit},
+		if errs, err := n.store.Transactions().End(t.Context(), rocketcore.TransactionEnd{ProducerID: id, Commit: commit},
 			[]message.Queue{q}); err != nil || errs[0] != nil {
 			t.Fatal(errs, err)
 		}

@@ -169,7 +169,7 @@ func (n *testNode) openQueues(ctx context.Context, t *image.Topic) error {
 	for i := range queues {
 		queues[i] = message.Queue{Topic: message.TopicID(t.ID), Number: int32(i)}
 	}
-	return n.store.OpenQueues(ctx, queues)
+	return n.store.Queues().Open(ctx, queues)
 }
 
 // Propose opens the queues of new topics, as package broker does.

@@ -36,7 +36,7 @@ func TestPullStatuses(t *testing.T) {
 		wantCode(t, c.call(sendV2("three", 0, "x", "TAGS\x01a\x02")), remoting.Success)
 		wantCode(t, c.call(sendV2("trimmed", 0, "x", "")), remoting.Success)
 	}
-	if _, err := n.store.Trim(context.Background(), queueOf(n, "trimmed", 0), 2); err != nil {
+	if _, err := n.store.Queues().Trim(context.Background(), queueOf(n, "trimmed", 0), 2); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {

@@ -477,7 +477,7 @@ func TestFailureRecordsExpire(t *testing.T) {
 	n.topic("T", 1)
 	c := dial(t, n.broker(), remoting.EncodingJSON)
 	failures := func() (keys int) {
-		must.OK(t, n.store.States("rocketmq.failed/", func(string, []byte) error { keys++; return nil }))
+		must.OK(t, n.store.Records().Each("rocketmq.failed/", func(string, []byte) error { keys++; return nil }))
 		return keys
 	}
 	for i := range 3 {

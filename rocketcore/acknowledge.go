@@ -9,7 +9,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Acknowledgement is a member's decision about a leased record; see Store.Acknowledge.
+// Acknowledgement is a member's decision about a leased record; see Leases.Acknowledge.
 type Acknowledgement = state.Acknowledgement
 
 // Acknowledgement types.
@@ -24,39 +24,39 @@ const (
 // Acknowledge applies acknowledgements to a group's leased records. It returns one error per item (nil, ErrNotLeased or
 // ErrAcknowledged), and the offset below which all records are acknowledged. An expired lease can still be acknowledged
 // unless another member has acquired the record.
-func (s *Store) Acknowledge(
+func (x *Leases) Acknowledge(
 	ctx context.Context, group string, q message.Queue, items []Acknowledgement,
 ) ([]error, message.Offset, error) {
-	acked, err := runFor[*state.AcknowledgeResult](ctx, s, &state.Acknowledge{Group: group, Queue: q, Items: items})
+	acked, err := runFor[*state.AcknowledgeResult](ctx, x.store, &state.Acknowledge{Group: group, Queue: q, Items: items})
 	if err != nil {
 		return nil, 0, fmt.Errorf("acknowledge records of queue %s: %w", q, err)
 	}
-	s.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q},
+	x.store.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q},
 		slices.ContainsFunc(items, func(i Acknowledgement) bool { return i.Do != Accept }))
 	return acked.Errs, acked.Until, nil
 }
 
-// MoveLeased atomically appends a copy of a record to another queue of the shard, such as a dead-letter queue, and
+// Move atomically appends a copy of a record to another queue of the shard, such as a dead-letter queue, and
 // acknowledges the group's lease. ErrNotLeased means that a member holds the record or that it is already acknowledged.
 // Other errors are those of Append.
-func (s *Store) MoveLeased(
+func (x *Leases) Move(
 	ctx context.Context, group string, q message.Queue, at message.Offset, to *Append,
 ) (Appended, error) {
 	part := [1]Part{{Batch: to.Batch, Attributes: to.Attributes, TagHash: to.TagHash, HasTagHash: to.HasTagHash}}
 	cmd := state.MoveLeased{Group: group, Queue: q, Offset: at}
-	if _, err := s.checkAppend(&Append{}, part[:], cmd.Bytes()); err != nil {
+	if _, err := x.store.checkAppend(&Append{}, part[:], cmd.Bytes()); err != nil {
 		return Appended{}, err
 	}
 	cmd.Append = to.command(&part[0])
-	stored, err := runFor[*Appended](ctx, s, &cmd)
+	stored, err := runFor[*Appended](ctx, x.store, &cmd)
 	if err != nil {
 		return Appended{}, fmt.Errorf("move the record at offset %d of queue %s: %w", at, q, err)
 	}
-	s.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q}, false)
+	x.store.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q}, false)
 	return *stored, nil
 }
 
-// SeekMode selects how Store.SeekLeases moves a group.
+// SeekMode selects how Leases.Seek moves a group.
 type SeekMode = state.SeekMode
 
 // Values of SeekMode.
@@ -66,11 +66,11 @@ const (
 	Forget  = state.Forget  // delete the group's lease state in the queue
 )
 
-// SeekLeases moves a group's position in a queue that it consumes through leases.
-func (s *Store) SeekLeases(ctx context.Context, group string, q message.Queue, how SeekMode, to message.Offset) error {
-	if _, err := s.run(ctx, &state.SeekLeases{Group: group, Queue: q, Mode: how, To: to}); err != nil {
+// Seek moves a group's position in a queue that it consumes through leases.
+func (x *Leases) Seek(ctx context.Context, group string, q message.Queue, how SeekMode, to message.Offset) error {
+	if _, err := x.store.run(ctx, &state.SeekLeases{Group: group, Queue: q, Mode: how, To: to}); err != nil {
 		return fmt.Errorf("seek group %q in queue %s: %w", group, q, err)
 	}
-	s.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q}, true)
+	x.store.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q}, true)
 	return nil
 }

@@ -24,7 +24,7 @@ type Acquisition struct {
 	Begin message.Offset
 	// Holder identifies the lease holder in acknowledgements. It is nonzero and unique per acquisition.
 	Holder uint64
-	// Member is the holder's name as shown to operators; see Store.LeaseHolders.
+	// Member is the holder's name as shown to operators; see Leases.Holders.
 	Member string
 	For    time.Duration
 	// Attempt, if nonzero, identifies the acquisition. A retry with the same Attempt returns the same records, because
@@ -125,12 +125,12 @@ type PendingAcquisition struct {
 }
 
 // Acquire starts an acquisition. Errors: ErrBusy, the errors of Read, and ctx's error; Wait returns the log's errors.
-func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*PendingAcquisition, error) {
-	release, err := s.acquiring.enter(ctx, state.OffsetKey{Group: a.Group, Queue: a.Queue}, a.Try)
+func (x *Leases) Acquire(ctx context.Context, a *Acquisition) (*PendingAcquisition, error) {
+	release, err := x.store.acquiring.enter(ctx, state.OffsetKey{Group: a.Group, Queue: a.Queue}, a.Try)
 	if err != nil {
 		return nil, err
 	}
-	g := collector{store: s, ctx: ctx, Acquisition: a, cmd: state.Acquire{
+	g := collector{store: x.store, ctx: ctx, Acquisition: a, cmd: state.Acquire{
 		Group: a.Group, Queue: a.Queue, Holder: a.Holder, For: a.For.Milliseconds(), Attempt: a.Attempt,
 		Ordered:       a.Ordered,
 		MaxDeliveries: uint32(min(max(a.MaxDeliveries, 1), math.MaxInt32)), Limit: uint32(a.limit()),
@@ -144,7 +144,7 @@ func (s *Store) Acquire(ctx context.Context, a *Acquisition) (*PendingAcquisitio
 		return &PendingAcquisition{out: g.out}, nil
 	}
 	name := holderName{key: state.OffsetKey{Group: a.Group, Queue: a.Queue}, holder: a.Holder, member: a.Member}
-	return &PendingAcquisition{ticket: s.propose(state.Propose(&g.cmd)), out: g.out, release: release, store: s,
+	return &PendingAcquisition{ticket: x.store.propose(state.Propose(&g.cmd)), out: g.out, release: release, store: x.store,
 		name: name}, nil
 }
 

@@ -119,7 +119,7 @@ func newLeaseModel(t *testing.T, seed uint64, breaks InjectedFaults) *leaseModel
 		l.disks[id+1] = vfs.NewFault(seed + uint64(id))
 		l.net.openOn(t, l.disks[id+1], id+1, []raftlog.ReplicaID{1, 2, 3})
 	}
-	if err := l.net.leader(t).OpenQueues(context.Background(), []message.Queue{l.queue, l.dead}); err != nil {
+	if err := l.net.leader(t).Queues().Open(context.Background(), []message.Queue{l.queue, l.dead}); err != nil {
 		t.Fatal(err)
 	}
 	return l
@@ -235,7 +235,7 @@ func (l *leaseModel) acquire(g *modelGroup, n int) (got int) {
 
 func (l *leaseModel) acquireOnce(g *modelGroup, a *Acquisition) (got Acquired) {
 	l.lead(func(s *Store) error {
-		acquiring, err := s.Acquire(context.Background(), a)
+		acquiring, err := s.Leases().Acquire(context.Background(), a)
 		if err == nil {
 			got, err = acquiring.Wait(context.Background())
 		}
@@ -300,7 +300,7 @@ func (l *leaseModel) deadLetter(g *modelGroup, s ExhaustedRecord) {
 		return
 	}
 	l.lead(func(store *Store) error {
-		_, err := store.MoveLeased(context.Background(), g.name, l.queue, s.Offset,
+		_, err := store.Leases().Move(context.Background(), g.name, l.queue, s.Offset,
 			&Append{Queue: l.dead, Batch: batchOf(1, fmt.Sprint(g.name, s.Offset))})
 		return err
 	})
@@ -337,7 +337,7 @@ func (l *leaseModel) acknowledge(g *modelGroup) {
 	var errs []error
 	l.lead(func(s *Store) (err error) {
 		before = s.Now()
-		errs, _, err = s.Acknowledge(context.Background(), g.name, l.queue, []Acknowledgement{item})
+		errs, _, err = s.Leases().Acknowledge(context.Background(), g.name, l.queue, []Acknowledgement{item})
 		return err
 	})
 	valid := !r.acked && r.holder != 0 && item.Holder == r.holder
@@ -399,7 +399,7 @@ func (l *leaseModel) finish() {
 				return
 			}
 		}
-		leased, ok := l.net.leader(l.t).LeaseProgress(g.name, l.queue)
+		leased, ok := l.net.leader(l.t).Leases().Progress(g.name, l.queue)
 		if l.end > 0 && (!ok || leased.Acknowledged != l.end || leased.InFlight != 0) {
 			l.report("group %s acknowledged all records, but its state is %+v", g.name, leased)
 		}

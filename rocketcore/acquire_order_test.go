@@ -40,7 +40,7 @@ func (g *fifoGroup) request(records int, attempt uint64) *Acquisition {
 // expect acquires records and checks that these offsets are delivered for the first time.
 func (g *fifoGroup) expect(a *Acquisition, want ...message.Offset) {
 	g.t.Helper()
-	acquiring, err := g.store.Acquire(g.t.Context(), a)
+	acquiring, err := g.store.Leases().Acquire(g.t.Context(), a)
 	must.OK(g.t, err)
 	acquired, err := acquiring.Wait(g.t.Context())
 	must.OK(g.t, err)
@@ -59,7 +59,7 @@ func (g *fifoGroup) expect(a *Acquisition, want ...message.Offset) {
 func (g *fifoGroup) accept(offsets ...message.Offset) {
 	g.t.Helper()
 	for _, at := range offsets {
-		errs, _, err := g.store.Acknowledge(g.t.Context(), "g", g.queue,
+		errs, _, err := g.store.Leases().Acknowledge(g.t.Context(), "g", g.queue,
 			[]Acknowledgement{{Offset: at, Holder: g.holders[at], Do: Accept}})
 		must.OK(g.t, err)
 		must.OK(g.t, errs[0])
@@ -70,7 +70,7 @@ func (g *fifoGroup) accept(offsets ...message.Offset) {
 func (g *fifoGroup) waitTime(happens func()) time.Duration {
 	w, began := NewLeaseWaiter(), time.Now()
 	defer w.Stop()
-	w.Watch(g.store, g.request(1, 0))
+	w.Watch(g.store.Leases(), g.request(1, 0))
 	happens()
 	<-w.Ready()
 	return time.Since(began)
@@ -105,7 +105,7 @@ func TestWaitingRecordsAreBounded(t *testing.T) {
 	withFIFOGroup(t, []string{"a", "a", "a", "a", "a", "a", "a", "b"}, func(t *testing.T, g *fifoGroup) {
 		g.expect(g.request(1, 0), 0)
 		g.expect(g.request(9, 0))
-		if progress, _ := g.store.LeaseProgress("g", g.queue); progress.InFlight != 6 {
+		if progress, _ := g.store.Leases().Progress("g", g.queue); progress.InFlight != 6 {
 			t.Errorf("%d records are out or wait, and the limit is 6", progress.InFlight)
 		}
 	})

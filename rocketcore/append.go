@@ -36,11 +36,11 @@ type Append struct {
 	// Due, if nonzero, is the time at which the records become visible in their queue, in Unix milliseconds on the
 	// shard's clock (Store.Now). A time in the past means immediately.
 	Due int64
-	// IDHash is a number by which Store.Delayed finds the batch while it is delayed.
+	// IDHash is a number by which Timers.List finds the batch while it is delayed.
 	IDHash uint32
 	// Idempotency, if not nil, deduplicates the append by key.
 	Idempotency *IdempotencyKey
-	// Verified allows the batch to begin its producer's transaction in the queue; see Store.InTransaction.
+	// Verified allows the batch to begin its producer's transaction in the queue; see Transactions.IsOpen.
 	Verified Verification
 	// Memory is the pooled block, if any, that holds the batches and attributes. The store retains it as long as it
 	// needs them.

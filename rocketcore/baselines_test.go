@@ -12,7 +12,7 @@ import (
 
 func baselinesOf(s *Store, group string) string {
 	var partitions []message.Offset
-	for _, b := range s.Baselines(group) {
+	for _, b := range s.Offsets().Baselines(group) {
 		partitions = append(partitions, b.Offset)
 	}
 	return fmt.Sprint(partitions)
@@ -41,12 +41,12 @@ func TestBaselineChanges(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			config := testConfig(vfs.NewMemory())
 			s := openStore(t, config)
-			must.OK(t, s.CommitOffsets(t.Context(), "g", []CommittedOffset{
+			must.OK(t, s.Offsets().Commit(t.Context(), "g", []CommittedOffset{
 				Baseline(topic, 2), {Queue: testQueue(1, 0)}, {Queue: testQueue(1, 3)}, {Queue: testQueue(2, 0)},
 			}))
 			c := NewChange(0)
 			tc.change(c)
-			must.OK(t, s.Coordinate(t.Context(), c))
+			must.OK(t, s.Records().Write(t.Context(), c))
 			must.OK(t, s.Close())
 			if got := baselinesOf(openStore(t, config), "g"); got != tc.want {
 				t.Errorf("%s: the baselines are %s, want %s", name, got, tc.want)
@@ -59,25 +59,25 @@ func TestBaselineMovesWithSlotAndIsNoOffset(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, topic := t.Context(), testQueue(1, 0).Topic
 		source, target := openStore(t, testConfig(vfs.NewMemory())), openStore(t, testConfig(vfs.NewMemory()))
-		source.CommitLater(moving, Baseline(topic, 2))
-		source.CommitLater(moving, Baseline(topic, 3))
-		must.OK(t, source.FlushOffsets(ctx))
-		changes, _ := source.GroupChanges(0, 10)
-		if source.HasOffsets(moving) || len(source.GroupOffsets(moving))+len(source.Groups())+len(changes) > 0 {
-			t.Errorf("the baseline shows: offsets %v, groups %v, changes %v", source.GroupOffsets(moving),
-				source.Groups(), changes)
+		source.Offsets().CommitLater(moving, Baseline(topic, 2))
+		source.Offsets().CommitLater(moving, Baseline(topic, 3))
+		must.OK(t, source.Offsets().Flush(ctx))
+		changes, _ := source.Records().Changes(0, 10)
+		if source.Offsets().Has(moving) || len(source.Offsets().OfGroup(moving))+len(source.Offsets().Groups())+len(changes) > 0 {
+			t.Errorf("the baseline shows: offsets %v, groups %v, changes %v", source.Offsets().OfGroup(moving),
+				source.Offsets().Groups(), changes)
 		}
-		imports, err := source.SealSlots(ctx, 2, []SlotEpoch{{Number: 0, Epoch: 1}})
+		imports, err := source.Slots().Seal(ctx, 2, []SlotEpoch{{Number: 0, Epoch: 1}})
 		must.OK(t, err)
 		for _, step := range append(imports, slotStep(OpenSlots, 2)) {
-			must.OK(t, target.ChangeSlots(ctx, step))
+			must.OK(t, target.Slots().Change(ctx, step))
 		}
-		must.OK(t, source.ChangeSlots(ctx, slotStep(DropSlots, 2)))
+		must.OK(t, source.Slots().Change(ctx, slotStep(DropSlots, 2)))
 		if left, moved := baselinesOf(source, moving), baselinesOf(target, moving); left != "[]" || moved != "[2]" {
 			t.Errorf("the source has the baselines %s, and the target %s", left, moved)
 		}
-		must.OK(t, target.DeleteOffsets(ctx, moving, []message.Queue{testQueue(1, 0)}))
-		if groups := target.GroupsWithState(); len(groups) > 0 {
+		must.OK(t, target.Offsets().Delete(ctx, moving, []message.Queue{testQueue(1, 0)}))
+		if groups := target.Offsets().GroupsWithState(); len(groups) > 0 {
 			t.Errorf("the groups %v remain after the deletion of their offsets", groups)
 		}
 	})

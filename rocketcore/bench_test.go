@@ -86,7 +86,7 @@ func benchStore(b *testing.B, sync bool, queues int) (*Store, []message.Queue) {
 	for i := range queues {
 		keys = append(keys, testQueue(byte(i%100), int32(i/100)))
 	}
-	if err := s.OpenQueues(context.Background(), keys); err != nil {
+	if err := s.Queues().Open(context.Background(), keys); err != nil {
 		b.Fatal(err)
 	}
 	return s, keys
@@ -189,7 +189,7 @@ func BenchmarkReadPacks(b *testing.B) {
 	for i := range 10 {
 		keys = append(keys, testQueue(1, int32(i)))
 	}
-	if err := s.OpenQueues(context.Background(), keys); err != nil {
+	if err := s.Queues().Open(context.Background(), keys); err != nil {
 		b.Fatal(err)
 	}
 	const each = 40_000
@@ -205,7 +205,7 @@ func BenchmarkReadPacks(b *testing.B) {
 		}
 	}
 	for _, k := range keys[5:] {
-		if _, err := s.Trim(context.Background(), k, each); err != nil {
+		if _, err := s.Queues().Trim(context.Background(), k, each); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -285,7 +285,7 @@ func BenchmarkLease(b *testing.B) {
 			acquire := func() []Acknowledgement {
 				holder++
 				began := time.Now()
-				acquiring, err := s.Acquire(context.Background(), &Acquisition{
+				acquiring, err := s.Leases().Acquire(context.Background(), &Acquisition{
 					Group: "g", Queue: keys[0], Holder: holder, Member: "member", For: time.Hour, Records: each,
 					MaxDeliveries: 16, Limit: 2 * out,
 					Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice {
@@ -319,7 +319,7 @@ func BenchmarkLease(b *testing.B) {
 				b.StopTimer()
 				write(each)
 				b.StartTimer()
-				if errs, _, err := s.Acknowledge(context.Background(), "g", keys[0], acquire()); err != nil ||
+				if errs, _, err := s.Leases().Acknowledge(context.Background(), "g", keys[0], acquire()); err != nil ||
 					errs[0] != nil {
 					b.Fatal(err, errs)
 				}

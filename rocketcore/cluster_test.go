@@ -131,10 +131,10 @@ func (s *Store) sameAs(t *testing.T, leader *Store) {
 	if got, want := s.machine.Hash(), leader.machine.Hash(); got != want {
 		t.Errorf("replica %d has hash %x, the leader %x", s.cfg.Replica, got, want)
 	}
-	if got, want := s.Queues(), leader.Queues(); !slices.Equal(got, want) {
+	if got, want := s.Queues().List(), leader.Queues().List(); !slices.Equal(got, want) {
 		t.Errorf("replica %d has queues %v, the leader %v", s.cfg.Replica, got, want)
 	}
-	for _, q := range leader.Queues() {
+	for _, q := range leader.Queues().List() {
 		b, err := leader.Bounds(q)
 		if got, err2 := s.Bounds(q); err != nil || err2 != nil || got != b {
 			t.Errorf("replica %d has %+v of %s, the leader %+v", s.cfg.Replica, got, q, b)
@@ -169,7 +169,7 @@ func TestReplicasRestart(t *testing.T) {
 			n.openOn(t, disks[id], id, members)
 		}
 		queue := testQueue(1, 0)
-		if err := n.leader(t).OpenQueues(ctx, []message.Queue{queue}); err != nil {
+		if err := n.leader(t).Queues().Open(ctx, []message.Queue{queue}); err != nil {
 			t.Fatal(err)
 		}
 		for round := range 6 {
@@ -213,7 +213,7 @@ func TestReplicas(t *testing.T) {
 		n.openAll(t)
 		leader := n.leader(t)
 		queues := []message.Queue{testQueue(1, 0), testQueue(1, 1), testQueue(2, 0)}
-		if err := leader.OpenQueues(ctx, queues); err != nil {
+		if err := leader.Queues().Open(ctx, queues); err != nil {
 			t.Fatal(err)
 		}
 		sequence := int32(0)
@@ -252,17 +252,17 @@ func TestReplicas(t *testing.T) {
 		}
 		leader = n.leader(t)
 		fill(leader, 120)
-		if _, err := leader.Trim(ctx, queues[0], 60); err != nil {
+		if _, err := leader.Queues().Trim(ctx, queues[0], 60); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := leader.Trim(ctx, queues[1], 50); err != nil {
+		if _, err := leader.Queues().Trim(ctx, queues[1], 50); err != nil {
 			t.Fatal(err)
 		}
-		if err := leader.DeleteQueues(ctx, queues[2:]); err != nil {
+		if err := leader.Queues().Delete(ctx, queues[2:]); err != nil {
 			t.Fatal(err)
 		}
 		if err := errors.Join(leader.Log().Checkpoint(), leader.machine.index.Settle(ctx),
-			leader.Retain(ctx)); err != nil {
+			leader.Space().Retain(ctx)); err != nil {
 			t.Fatal(err)
 		}
 		if first := leader.Log().Segments()[0].Sequence; first == 1 {

@@ -38,35 +38,35 @@ func (l *deferredCommits) init() {
 // CommitLater buffers an offset commit that needs no response. If the offset changed, it is stored within
 // Options.CommitInterval, batched with other commits; FlushOffsets stores it immediately. The commit is dropped if the
 // node loses leadership or crashes first, or if CommitOffsets would reject it.
-func (s *Store) CommitLater(group string, item CommittedOffset) {
-	if s.checkCommit(group, &item) != nil {
+func (x *Offsets) CommitLater(group string, item CommittedOffset) {
+	if x.store.checkCommit(group, &item) != nil {
 		return
 	}
-	s.deferred.mu.Lock()
-	defer s.deferred.mu.Unlock()
-	full := s.deferred.pending.put(commitOf(group, &item))
-	if full || s.deferred.pending.len() == 1 {
-		s.deferred.full.Notify()
+	x.store.deferred.mu.Lock()
+	defer x.store.deferred.mu.Unlock()
+	full := x.store.deferred.pending.put(commitOf(group, &item))
+	if full || x.store.deferred.pending.len() == 1 {
+		x.store.deferred.full.Notify()
 	}
 }
 
-// FlushOffsets stores the commits buffered by CommitLater. A flush that waits for the shard's leader blocks other
+// Flush stores the commits buffered by CommitLater. A flush that waits for the shard's leader blocks other
 // flushes until their ctx is done. The commits of closed slots stay buffered until the slot is opened, or until
 // WithdrawCommits; the error is ErrSlotMoved if a slot was closed during the flush.
-func (s *Store) FlushOffsets(ctx context.Context) (err error) {
-	paused := s.PauseFlushes(ctx, func() {
-		s.deferred.mu.Lock()
-		s.machine.mu.RLock()
-		slots := &s.machine.state.Slots
-		waiting := s.deferred.pending.withdraw(func(group string, _ message.Queue) bool { return !slots.Holds(group) })
-		commits := s.deferred.pending.take(s.machine.state.Offsets.Get)
-		s.machine.mu.RUnlock()
-		s.deferred.restore(waiting)
-		s.deferred.mu.Unlock()
-		if err = s.commit(ctx, commits); errors.Is(err, ErrSlotMoved) {
-			s.deferred.mu.Lock()
-			defer s.deferred.mu.Unlock()
-			s.deferred.restore(commits)
+func (x *Offsets) Flush(ctx context.Context) (err error) {
+	paused := x.PauseFlushes(ctx, func() {
+		x.store.deferred.mu.Lock()
+		x.store.machine.mu.RLock()
+		slots := &x.store.machine.state.Slots
+		waiting := x.store.deferred.pending.withdraw(func(group string, _ message.Queue) bool { return !slots.Holds(group) })
+		commits := x.store.deferred.pending.take(x.store.machine.state.Offsets.Get)
+		x.store.machine.mu.RUnlock()
+		x.store.deferred.restore(waiting)
+		x.store.deferred.mu.Unlock()
+		if err = x.store.commit(ctx, commits); errors.Is(err, ErrSlotMoved) {
+			x.store.deferred.mu.Lock()
+			defer x.store.deferred.mu.Unlock()
+			x.store.deferred.restore(commits)
 		}
 	})
 	return cmp.Or(paused, err)
@@ -88,11 +88,11 @@ func (l *deferredCommits) restore(commits []state.Commit) {
 }
 
 // PauseFlushes runs f while no other flush is in progress.
-func (s *Store) PauseFlushes(ctx context.Context, f func()) error {
+func (x *Offsets) PauseFlushes(ctx context.Context, f func()) error {
 	defer worktime.Pause(ctx).Resume()
 	select {
-	case s.deferred.flush <- struct{}{}:
-		defer func() { <-s.deferred.flush }()
+	case x.store.deferred.flush <- struct{}{}:
+		defer func() { <-x.store.deferred.flush }()
 	case <-ctx.Done():
 		return fmt.Errorf("commit offsets: %w", context.Cause(ctx))
 	}
@@ -107,10 +107,10 @@ type BufferedCommit struct {
 }
 
 // WithdrawCommits removes the selected commits from the buffer, and returns them.
-func (s *Store) WithdrawCommits(selected func(group string, q message.Queue) bool) (commits []BufferedCommit) {
-	s.deferred.mu.Lock()
-	defer s.deferred.mu.Unlock()
-	for _, c := range s.deferred.pending.withdraw(selected) {
+func (x *Offsets) WithdrawCommits(selected func(group string, q message.Queue) bool) (commits []BufferedCommit) {
+	x.store.deferred.mu.Lock()
+	defer x.store.deferred.mu.Unlock()
+	for _, c := range x.store.deferred.pending.withdraw(selected) {
 		commits = append(commits, BufferedCommit{c.Group, CommittedOffset{
 			Queue: c.Queue, Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata, Rewind: c.Rewind,
 			FromLeases: c.FromLeases,
@@ -142,7 +142,7 @@ func (s *Store) flushDeferred() {
 			continue
 		case <-timer.C:
 		}
-		if err := s.FlushOffsets(s.ctx); err != nil && s.ctx.Err() == nil && !errors.Is(err, ErrSlotMoved) {
+		if err := s.Offsets().Flush(s.ctx); err != nil && s.ctx.Err() == nil && !errors.Is(err, ErrSlotMoved) {
 			s.logger.Warn("cannot store one-way offset commits", "err", err)
 		}
 	}

@@ -114,7 +114,7 @@ func newTable(t *testing.T, seed uint64, breaks InjectedFaults) *table {
 		w.disks[id] = vfs.NewFault(seed + uint64(id))
 		w.net.openOn(t, w.disks[id], id, w.members)
 	}
-	if err := w.net.leader(t).OpenQueues(context.Background(), []message.Queue{w.queue, w.other}); err != nil {
+	if err := w.net.leader(t).Queues().Open(context.Background(), []message.Queue{w.queue, w.other}); err != nil {
 		t.Fatal(err)
 	}
 	return w
@@ -171,7 +171,7 @@ func (w *table) step() {
 	case n < 90:
 		w.clock.step([]time.Duration{time.Second, time.Minute, time.Hour}[w.rng.IntN(3)])
 	case n < 93:
-		if err := errors.Join(s.Log().Checkpoint(), s.machine.index.Settle(ctx), s.Retain(ctx)); err != nil {
+		if err := errors.Join(s.Log().Checkpoint(), s.machine.index.Settle(ctx), s.Space().Retain(ctx)); err != nil {
 			w.t.Errorf("replica %d: %v", id, err)
 		}
 		s.packAll(w.t)
@@ -219,7 +219,7 @@ func (w *table) append(a Append) Appended {
 
 func (w *table) trim() {
 	to := w.start + w.rng.IntN(len(w.written)-w.start+1)/4
-	if _, err := w.net.leader(w.t).Trim(context.Background(), w.queue, message.Offset(to)); err != nil {
+	if _, err := w.net.leader(w.t).Queues().Trim(context.Background(), w.queue, message.Offset(to)); err != nil {
 		w.t.Fatal(err)
 	}
 	w.start = to

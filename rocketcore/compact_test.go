@@ -80,7 +80,7 @@ func compactedStore(t *testing.T, fs vfs.FS) (*Store, message.Queue, []Appended)
 	policy := compacting()
 	cfg.Retention = func(message.Queue) RetentionPolicy { return *policy }
 	s := openStore(t, cfg)
-	if err := s.OpenQueues(t.Context(), []message.Queue{q}); err != nil {
+	if err := s.Queues().Open(t.Context(), []message.Queue{q}); err != nil {
 		t.Fatal(err)
 	}
 	var at []Appended
@@ -199,7 +199,7 @@ func TestCompact(t *testing.T) {
 	cfg := s.cfg
 	s = openStore(t, cfg)
 	check("after a restart")
-	if _, err := s.Trim(t.Context(), q, 4); err != nil {
+	if _, err := s.Queues().Trim(t.Context(), q, 4); err != nil {
 		t.Fatal(err)
 	}
 	if got := strings.Join(readVersions(t, s, q, 4, ReadOptions{MaxBytes: 1 << 20}), " "); got != compactedWant[6:] {
@@ -211,7 +211,7 @@ func TestCompact(t *testing.T) {
 	if got := strings.Join(readVersions(t, s, q, 4, ReadOptions{MaxBytes: 1 << 20}), " "); got != compactedWant[6:] {
 		t.Errorf("trimmed and compacted: %s", got)
 	}
-	if err := s.DeleteQueues(t.Context(), []message.Queue{q}); err != nil {
+	if err := s.Queues().Delete(t.Context(), []message.Queue{q}); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Compactor().Compact(t.Context()); err != nil || len(s.machine.openedFiles().Queues()) > 0 {
@@ -225,7 +225,7 @@ func TestCacheHidesCompactedRecords(t *testing.T) {
 	policy := compacting()
 	cfg.Retention = func(message.Queue) RetentionPolicy { return *policy }
 	s := openStore(t, cfg)
-	if err := s.OpenQueues(t.Context(), []message.Queue{q}); err != nil {
+	if err := s.Queues().Open(t.Context(), []message.Queue{q}); err != nil {
 		t.Fatal(err)
 	}
 	for _, fields := range []string{"a=1 b=1 c=1", "a=2 c=2", "z=1"} {
@@ -257,7 +257,7 @@ func TestCompactionBounds(t *testing.T) {
 	cfg.Retention = func(message.Queue) RetentionPolicy { return policy }
 	cfg.Cleaner = NewCleaner(CleanerOptions{Backoff: -1})
 	s := openStore(t, cfg)
-	if err := s.OpenQueues(t.Context(), []message.Queue{q}); err != nil {
+	if err := s.Queues().Open(t.Context(), []message.Queue{q}); err != nil {
 		t.Fatal(err)
 	}
 	write := func(fields ...string) {
@@ -295,7 +295,7 @@ func TestCompactionBounds(t *testing.T) {
 	write("a=8", "a=9")
 	want("compact no more", "5:a=6 6:a=7 7:a=8 8:a=9")
 	policy = RetentionPolicy{KeepNothing: true}
-	if err := s.Retain(t.Context()); err != nil {
+	if err := s.Space().Retain(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := s.Bounds(q); err != nil || b.Start != 9 || b.Bytes != 0 {
@@ -321,7 +321,7 @@ func TestSpaceIsFreedBesideCompactedQueue(t *testing.T) {
 				return RetentionPolicy{MaxBytes: kept}
 			}
 			s := openStore(t, cfg)
-			if err := s.OpenQueues(t.Context(), []message.Queue{table, events}); err != nil {
+			if err := s.Queues().Open(t.Context(), []message.Queue{table, events}); err != nil {
 				t.Fatal(err)
 			}
 			n := 0
@@ -337,12 +337,12 @@ func TestSpaceIsFreedBesideCompactedQueue(t *testing.T) {
 					errors.Join(s.machine.index.Settle(t.Context()), s.Compactor().Compact(t.Context()),
 						s.Log().Checkpoint()))
 				mustAppend(t, s, Append{Queue: events, Batch: batchOf(1, "between")})
-				must.OK(t, errors.Join(s.Log().Checkpoint(), s.Retain(t.Context())))
+				must.OK(t, errors.Join(s.Log().Checkpoint(), s.Space().Retain(t.Context())))
 				view, err := s.Bounds(table)
 				if err != nil {
 					t.Fatal(err)
 				}
-				now, most := s.LogBytes(), kept+3*int64(cfg.Options.Log.SegmentBytes)
+				now, most := s.Space().LogBytes(), kept+3*int64(cfg.Options.Log.SegmentBytes)
 				if name != "compacted" { // its records are still in the log
 					most += view.Bytes
 				}
@@ -368,7 +368,7 @@ func TestCompactAndDelete(t *testing.T) {
 	policy := compacting()
 	cfg.Retention = func(message.Queue) RetentionPolicy { return *policy }
 	s := openStore(t, cfg)
-	if err := s.OpenQueues(t.Context(), []message.Queue{q}); err != nil {
+	if err := s.Queues().Open(t.Context(), []message.Queue{q}); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 20 {
@@ -395,7 +395,7 @@ func TestCompactAndDelete(t *testing.T) {
 		{"the first are old", 0, time.Hour, 20, false},
 	} {
 		policy.MaxBytes, policy.MaxAge = c.bytes, c.age
-		if err := s.Retain(t.Context()); err != nil {
+		if err := s.Space().Retain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if b, err := s.Bounds(q); err != nil || b.Start != c.start {
@@ -429,7 +429,7 @@ func TestSnapshotIncludesCompactedFiles(t *testing.T) {
 			n.wires.Wait()
 		}()
 		leader := n.leader(t)
-		if err := leader.OpenQueues(ctx, []message.Queue{q}); err != nil {
+		if err := leader.Queues().Open(ctx, []message.Queue{q}); err != nil {
 			t.Fatal(err)
 		}
 		write := func(fields string) {
@@ -443,7 +443,7 @@ func TestSnapshotIncludesCompactedFiles(t *testing.T) {
 		}
 		if err := errors.Join(leader.machine.index.Settle(ctx), leader.Compactor().Compact(ctx),
 			leader.Log().Checkpoint(),
-			leader.Log().Checkpoint(), leader.Retain(ctx)); err != nil {
+			leader.Log().Checkpoint(), leader.Space().Retain(ctx)); err != nil {
 			t.Fatal(err)
 		}
 		if leader.Log().Segments()[0].Sequence == 1 {
@@ -493,7 +493,7 @@ func TestCompactionPowerLoss(t *testing.T) {
 		return cfg
 	}
 	s := openStore(t, config(fs))
-	if err := s.OpenQueues(t.Context(), []message.Queue{q, other}); err != nil {
+	if err := s.Queues().Open(t.Context(), []message.Queue{q, other}); err != nil {
 		t.Fatal(err)
 	}
 	want := map[string]string{}
@@ -521,7 +521,7 @@ func TestCompactionPowerLoss(t *testing.T) {
 	compact := func(s *Store) error {
 		return errors.Join(s.machine.index.Settle(t.Context()), s.Compactor().Compact(t.Context()),
 			s.Log().Checkpoint(),
-			s.Retain(t.Context()))
+			s.Space().Retain(t.Context()))
 	}
 	for _, n := range []int{30, 20} { // the second round starts with existing files
 		write(n)

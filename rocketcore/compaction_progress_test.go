@@ -13,7 +13,7 @@ func TestBacklog(t *testing.T) {
 	policy := compacting()
 	cfg.Retention = func(message.Queue) RetentionPolicy { return *policy }
 	s := openStore(t, cfg)
-	if err := s.OpenQueues(t.Context(), []message.Queue{q}); err != nil {
+	if err := s.Queues().Open(t.Context(), []message.Queue{q}); err != nil {
 		t.Fatal(err)
 	}
 	var written []int64 // after each batch

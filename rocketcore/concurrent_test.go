@@ -30,7 +30,7 @@ func TestConcurrentUse(t *testing.T) {
 	for i := range queues {
 		all = append(all, testQueue(1, int32(i)))
 	}
-	if err := s.OpenQueues(ctx, all); err != nil {
+	if err := s.Queues().Open(ctx, all); err != nil {
 		t.Fatal(err)
 	}
 	var writers, readers, others sync.WaitGroup
@@ -49,12 +49,12 @@ func TestConcurrentUse(t *testing.T) {
 			}
 		})
 	}
-	repeat(func(int) error { return s.Retain(stop) })
+	repeat(func(int) error { return s.Space().Retain(stop) })
 	repeat(func(int) error { return s.Log().Checkpoint() })
 	repeat(func(i int) error {
-		s.CommitLater(fmt.Sprint("g", i%3), CommittedOffset{Queue: all[i%queues], Offset: message.Offset(i)})
-		_, _ = s.CommittedOffset("g1", all[0])
-		return s.CommitOffsets(stop, "h", []CommittedOffset{{Queue: all[0], Offset: message.Offset(i)}})
+		s.Offsets().CommitLater(fmt.Sprint("g", i%3), CommittedOffset{Queue: all[i%queues], Offset: message.Offset(i)})
+		_, _ = s.Offsets().Get("g1", all[0])
+		return s.Offsets().Commit(stop, "h", []CommittedOffset{{Queue: all[0], Offset: message.Offset(i)}})
 	})
 	repeat(func(i int) error {
 		q := all[i%queues]
@@ -71,7 +71,7 @@ func TestConcurrentUse(t *testing.T) {
 		_, cancel := s.Arrivals(all[i%queues], 1<<40, ReadUncommitted)
 		defer cancel()
 		extra := testQueue(2, int32(i%3))
-		return errors.Join(s.OpenQueues(stop, []message.Queue{extra}), s.DeleteQueues(stop, []message.Queue{extra}))
+		return errors.Join(s.Queues().Open(stop, []message.Queue{extra}), s.Queues().Delete(stop, []message.Queue{extra}))
 	})
 	writers.Wait()
 	readers.Wait()

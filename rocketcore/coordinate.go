@@ -112,25 +112,25 @@ func (c *Change) Each(yield func(key string, value []byte)) error {
 	return nil
 }
 
-// Coordinate stores a change and returns when it is committed. Errors: ErrNotLeader if the epoch has changed,
+// Write stores a change and returns when it is committed. Errors: ErrNotLeader if the epoch has changed,
 // ErrSlotMoved, ErrTooLarge if the change exceeds a limit, and the log's errors.
-func (s *Store) Coordinate(ctx context.Context, c *Change) error {
+func (x *Records) Write(ctx context.Context, c *Change) error {
 	if c.err != nil {
 		return c.err
 	}
-	if len(c.body) > s.options.Log.CommandBytes {
+	if len(c.body) > x.store.options.Log.CommandBytes {
 		return fmt.Errorf("coordinator change of %d bytes exceeds the limit of %d: %w", len(c.body),
-			s.options.Log.CommandBytes, ErrTooLarge)
+			x.store.options.Log.CommandBytes, ErrTooLarge)
 	}
 	// Offset commits arrive continuously, so they must not use up the reserve that deleting data needs.
-	if err := s.admitToReserve(); err != nil && c.steps > 0 && len(c.commits) == c.steps {
+	if err := x.store.admitToReserve(); err != nil && c.steps > 0 && len(c.commits) == c.steps {
 		return fmt.Errorf("commit offsets: %w", err)
 	}
-	s.dropDeferred(c.commits)
+	x.store.dropDeferred(c.commits)
 	proposal := c.proposal()
-	t, err := s.propose(proposal), error(nil)
+	t, err := x.store.propose(proposal), error(nil)
 	if c.term == 0 {
-		err = s.waitOrForward(ctx, t, proposal)
+		err = x.store.waitOrForward(ctx, t, proposal)
 	} else { // bound to a term: do not retry
 		_, err = t.Wait(ctx)
 		err = fromLog(err)
@@ -141,18 +141,18 @@ func (s *Store) Coordinate(ctx context.Context, c *Change) error {
 	return nil
 }
 
-// CoordinateLater proposes a term-bound change and returns immediately, even if the log is full (see WaitCapacity).
+// WriteLater proposes a term-bound change and returns immediately, even if the log is full (see WaitCapacity).
 // Later proposals follow the change in the log and, if bound to the same term, take effect only if the change does. The
 // change becomes durable together with the next proposal, or after a short delay. The returned error means that the
 // change was rejected; the Coordination reports other errors.
-func (s *Store) CoordinateLater(c *Change) (*Coordination, error) {
+func (x *Records) WriteLater(c *Change) (*Coordination, error) {
 	if c.err != nil {
 		return nil, c.err
 	}
-	s.dropDeferred(c.commits)
+	x.store.dropDeferred(c.commits)
 	proposal := c.proposal()
 	proposal.Lazy = true
-	t := s.log.Propose(proposal)
+	t := x.store.log.Propose(proposal)
 	if err := t.Rejected(); err != nil {
 		return nil, fmt.Errorf("store coordinator change: %w", fromLog(err))
 	}
@@ -172,36 +172,36 @@ func (c *Coordination) Err() error {
 }
 
 // WaitCapacity waits until the log accepts proposals, for at most Options.AppendWait.
-func (s *Store) WaitCapacity(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, s.options.AppendWait)
+func (x *Records) WaitCapacity(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, x.store.options.AppendWait)
 	defer cancel()
-	_ = s.log.WaitCapacity(ctx) // the next proposal reports any error
+	_ = x.store.log.WaitCapacity(ctx) // the next proposal reports any error
 }
 
-// State returns a coordinator's record. The caller must not modify it.
-func (s *Store) State(key string) ([]byte, bool) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	return s.machine.state.Records.Get(key)
+// Get returns a coordinator's record. The caller must not modify it.
+func (x *Records) Get(key string) ([]byte, bool) {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	return x.store.machine.state.Records.Get(key)
 }
 
-// StateNumber returns the number of the GroupChange that last set a coordinator's record, or 0 if an older node wrote
+// Number returns the number of the GroupChange that last set a coordinator's record, or 0 if an older node wrote
 // the record.
-func (s *Store) StateNumber(key string) int64 {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	return s.machine.state.Numbers.Of(key)
+func (x *Records) Number(key string) int64 {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	return x.store.machine.state.Numbers.Of(key)
 }
 
-// States yields the coordinator records whose keys begin with prefix, in order, except those of closed slots. A record
+// Each yields the coordinator records whose keys begin with prefix, in order, except those of closed slots. A record
 // that changes concurrently may be omitted or yielded with its new value.
-func (s *Store) States(prefix string, yield func(key string, value []byte) error) error {
-	s.machine.mu.RLock()
-	keys := s.machine.state.Records.Keys(prefix)
-	slots := s.machine.state.Slots
-	s.machine.mu.RUnlock()
+func (x *Records) Each(prefix string, yield func(key string, value []byte) error) error {
+	x.store.machine.mu.RLock()
+	keys := x.store.machine.state.Records.Keys(prefix)
+	slots := x.store.machine.state.Slots
+	x.store.machine.mu.RUnlock()
 	for _, key := range keys {
-		if value, ok := s.State(key); ok && slots.HoldsRecord(key) {
+		if value, ok := x.Get(key); ok && slots.HoldsRecord(key) {
 			if err := yield(key, value); err != nil {
 				return err
 			}

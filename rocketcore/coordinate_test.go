@@ -15,7 +15,7 @@ import (
 func listStates(t *testing.T, s *Store, prefix string) string {
 	t.Helper()
 	var out []string
-	if err := s.States(prefix, func(key string, value []byte) error {
+	if err := s.Records().Each(prefix, func(key string, value []byte) error {
 		out = append(out, key+"="+string(value))
 		return nil
 	}); err != nil {
@@ -43,12 +43,12 @@ func TestCoordinate(t *testing.T) {
 	c.Delete(strings.Repeat("k", maxKeyBytes+1))
 	c.ForgetAll(strings.Repeat("g", maxGroupBytes+1))
 	c.Forget(strings.Repeat("g", maxGroupBytes+1), q, 0)
-	if err := s.Coordinate(ctx, c); err != nil {
+	if err := s.Records().Write(ctx, c); err != nil {
 		t.Fatal(err)
 	}
 	stale := NewChange(term + 1)
 	stale.Put("a/1", []byte("stale"))
-	if err := s.Coordinate(ctx, stale); !errors.Is(err, ErrNotLeader) {
+	if err := s.Records().Write(ctx, stale); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("of another leadership: %v", err)
 	}
 	closeStore(t, s)
@@ -56,15 +56,15 @@ func TestCoordinate(t *testing.T) {
 	if got := listStates(t, s, "a/"); got != "a/1=one a/2=two" {
 		t.Error(got)
 	}
-	if p, ok := s.CommittedOffset("g", q); !ok || p.Offset != 5 || p.LeaderEpoch != 2 || p.Metadata != "m" ||
+	if p, ok := s.Offsets().Get("g", q); !ok || p.Offset != 5 || p.LeaderEpoch != 2 || p.Metadata != "m" ||
 		p.Expires != -1 || p.CommitTime == 0 {
 		t.Errorf("%+v, %v", p, ok)
 	}
-	if !s.HasOffsets("g") || s.HasOffsets("h") {
+	if !s.Offsets().Has("g") || s.Offsets().Has("h") {
 		t.Error("HasOffsets must be true for g and false for h")
 	}
 	stop := errors.New("stop")
-	if err := s.States("", func(string, []byte) error { return stop }); !errors.Is(err, stop) {
+	if err := s.Records().Each("", func(string, []byte) error { return stop }); !errors.Is(err, stop) {
 		t.Error(err)
 	}
 }
@@ -90,7 +90,7 @@ func TestCoordinateBounds(t *testing.T) {
 		c.Put("before", []byte("v"))
 		tc.step(c)
 		c.Put("after", []byte("v"))
-		if err := s.Coordinate(testContext(t), c); !errors.Is(err, tc.want) {
+		if err := s.Records().Write(testContext(t), c); !errors.Is(err, tc.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -106,18 +106,18 @@ func TestCoordinateSupersedesBufferedCommits(t *testing.T) {
 		}
 		defer func() { _ = s.Close() }()
 		q, other := testQueue(1, 0), testQueue(1, 1)
-		s.CommitLater("g", CommittedOffset{Queue: q, Offset: 9, Rewind: true})
-		s.CommitLater("g", CommittedOffset{Queue: other, Offset: 9})
+		s.Offsets().CommitLater("g", CommittedOffset{Queue: q, Offset: 9, Rewind: true})
+		s.Offsets().CommitLater("g", CommittedOffset{Queue: other, Offset: 9})
 		c := NewChange(0)
 		c.Commit("g", CommittedOffset{Queue: q, Offset: 3})
-		if err := s.Coordinate(context.Background(), c); err != nil {
+		if err := s.Records().Write(context.Background(), c); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.FlushOffsets(context.Background()); err != nil {
+		if err := s.Offsets().Flush(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 		var got []string
-		for _, p := range s.GroupOffsets("g") {
+		for _, p := range s.Offsets().OfGroup("g") {
 			got = append(got, fmt.Sprint(p.Offset))
 		}
 		if strings.Join(got, " ") != "3 9" {

@@ -43,31 +43,31 @@ type DelayedOptions struct {
 
 const maxDelayedList = 1000
 
-// Delayed lists delayed batches in order of due time. It scans every delayed batch in the time range.
-func (s *Store) Delayed(ctx context.Context, o DelayedOptions) ([]Delayed, error) {
+// List lists delayed batches in order of due time. It scans every delayed batch in the time range.
+func (x *Timers) List(ctx context.Context, o DelayedOptions) ([]Delayed, error) {
 	if o.Limit <= 0 || o.Limit > maxDelayedList {
 		o.Limit = maxDelayedList
 	}
 	o.Until = cmp.Or(o.Until, math.MaxInt64)
-	wanted := s.machine.ids(o.Queues)
+	wanted := x.store.machine.ids(o.Queues)
 	if len(o.Queues) == 0 {
-		wanted, _ = s.machine.queuesByID()
-		moving, _ := s.Moves()
+		wanted, _ = x.store.machine.queuesByID()
+		moving, _ := x.store.Moves().Active()
 		maps.DeleteFunc(wanted, func(_ uint64, k message.Queue) bool { return moving[k].Arriving() })
 	}
 	after := o.After.key()
-	for _, k := range []state.HiddenKey{s.timerFloor(), {Due: o.From - 1, At: math.MaxUint64}} {
+	for _, k := range []state.HiddenKey{x.store.timerFloor(), {Due: o.From - 1, At: math.MaxUint64}} {
 		if k.Compare(after) > 0 {
 			after = k
 		}
 	}
 	g := wheel.NewGather(o.Limit, state.HiddenKey{Due: o.Until, At: math.MaxUint64})
 	o.StoredUntil = cmp.Or(o.StoredUntil, math.MaxInt64)
-	err := s.eachHidden(ctx, s.sequenceAt(o.StoredAfter.Index()), after, func(r *index.Hidden) bool {
+	err := x.store.eachHidden(ctx, x.store.sequenceAt(o.StoredAfter.Index()), after, func(r *index.Hidden) bool {
 		if at := message.Position(r.At); at <= o.StoredAfter || at > o.StoredUntil {
 			return g.Wants(r)
 		}
-		if _, ok := wanted[r.Queue]; !ok || o.IDHash != nil && r.IDHash != *o.IDHash || !s.isPending(r.Key()) {
+		if _, ok := wanted[r.Queue]; !ok || o.IDHash != nil && r.IDHash != *o.IDHash || !x.store.isPending(r.Key()) {
 			return g.Wants(r)
 		}
 		return g.Add(r)
@@ -116,31 +116,31 @@ func (s *Store) eachHidden(
 }
 
 // Pending is the number of batches that wait for their due time, in all queues.
-func (s *Store) Pending() int64 {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	return s.machine.state.Scheduled.Waiting()
+func (x *Timers) Pending() int64 {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	return x.store.machine.state.Scheduled.Waiting()
 }
 
-// DelayedTotals returns the number of delayed batches stored and delivered since the node started, including those
+// Totals returns the number of delayed batches stored and delivered since the node started, including those
 // replayed from the log at startup.
-func (s *Store) DelayedTotals() (stored, delivered int64) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	return s.machine.delayedIn, s.machine.delayedOut
+func (x *Timers) Totals() (stored, delivered int64) {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	return x.store.machine.delayedIn, x.store.machine.delayedOut
 }
 
 // DeliveredUntil returns the due time in ms up to which all batches were delivered, or 0 if none was.
-func (s *Store) DeliveredUntil() int64 { return s.timerFloor().Due }
+func (x *Timers) DeliveredUntil() int64 { return x.store.timerFloor().Due }
 
-// ReadDelayed reads a batch that Delayed listed. Its BaseOffset is -1. Errors: ErrNotFound if the batch was delivered
+// Read reads a batch that Delayed listed. Its BaseOffset is -1. Errors: ErrNotFound if the batch was delivered
 // and then deleted, ErrCorrupt.
-func (s *Store) ReadDelayed(ctx context.Context, d Delayed) (Found, error) {
-	v, err := s.machine.view(d.Queue)
+func (x *Timers) Read(ctx context.Context, d Delayed) (Found, error) {
+	v, err := x.store.machine.view(d.Queue)
 	if err != nil {
 		return Found{}, err
 	}
-	leaf, ok := s.machine.index.LeafAt(d.Position.Index())
+	leaf, ok := x.store.machine.index.LeafAt(d.Position.Index())
 	if !ok || v.id != d.row.Queue {
 		return Found{}, fmt.Errorf("delayed batch %s: %w", d.Position, ErrNotFound)
 	}
@@ -149,7 +149,7 @@ func (s *Store) ReadDelayed(ctx context.Context, d Delayed) (Found, error) {
 		Ordinal: d.Position.Ordinal(),
 		MaxTime: d.Due, Tag: d.row.Tag, HasTag: d.row.HasTag,
 	}}
-	return s.load(ctx, &v, p)
+	return x.store.load(ctx, &v, p)
 }
 
 // RecallOutcome is the result of recalling a delayed batch.
@@ -167,14 +167,14 @@ const recallsPerCommand = 1024
 
 // Recall cancels the delivery of batches that Delayed listed, unless they were already delivered. It returns one
 // outcome per batch.
-func (s *Store) Recall(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
-	return s.recall(ctx, list, false)
+func (x *Timers) Recall(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
+	return x.store.recall(ctx, list, false)
 }
 
 // DeliverNow delivers batches that Delayed listed before they are due. The outcome Recalled means that this call
 // delivered the batch.
-func (s *Store) DeliverNow(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
-	return s.recall(ctx, list, true)
+func (x *Timers) DeliverNow(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
+	return x.store.recall(ctx, list, true)
 }
 
 func (s *Store) recall(ctx context.Context, list []Delayed, deliver bool) ([]RecallOutcome, error) {

@@ -33,12 +33,12 @@ const maxDeliveries = 10_000
 // sweepInterval is the minimum time between sweeps for deleted topics while the counters are at their limit.
 const sweepInterval = time.Minute
 
-// Delivered counts records of a queue that were sent to a consumer. group may be "".
-func (s *Store) Delivered(q message.Queue, group string, records int, bytes int) {
+// CountDelivery counts records of a queue that were sent to a consumer. group may be "".
+func (x *Stats) CountDelivery(q message.Queue, group string, records int, bytes int) {
 	to := deliveryKey{q.Topic, group}
-	found, ok := s.deliveries.counts.Load(to)
+	found, ok := x.store.deliveries.counts.Load(to)
 	if !ok {
-		found = s.deliveries.add(to, s.localTopics)
+		found = x.store.deliveries.add(to, x.store.localTopics)
 	}
 	d := found.(*deliveryCounter)
 	d.records.Add(int64(records))
@@ -88,9 +88,9 @@ type Delivery struct {
 }
 
 // Deliveries lists the delivery counters in no particular order.
-func (s *Store) Deliveries() iter.Seq[Delivery] {
+func (x *Stats) Deliveries() iter.Seq[Delivery] {
 	return func(yield func(Delivery) bool) {
-		for key, value := range s.deliveries.counts.Range {
+		for key, value := range x.store.deliveries.counts.Range {
 			to, d := key.(deliveryKey), value.(*deliveryCounter)
 			if !yield(Delivery{to.topic, to.group, d.records.Load(), d.bytes.Load()}) {
 				return

@@ -14,12 +14,12 @@ func TestDeliveriesAreBounded(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
 	here, gone := testQueue(1, 0), testQueue(2, 0)
 	openQueues(t, s, here)
-	s.Delivered(gone, "old", 1, 1)
+	s.Stats().CountDelivery(gone, "old", 1, 1)
 	for i := range maxDeliveries + 10 {
-		s.Delivered(here, fmt.Sprint(i), 1, 2)
+		s.Stats().CountDelivery(here, fmt.Sprint(i), 1, 2)
 	}
 	rows, records, nameless := 0, int64(0), int64(0)
-	for d := range s.Deliveries() {
+	for d := range s.Stats().Deliveries() {
 		rows++
 		records += d.Records
 		switch d.Topic {

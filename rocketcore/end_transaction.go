@@ -24,19 +24,19 @@ type TransactionEnd struct {
 // endsPerCommand limits the number of queues in one command.
 const endsPerCommand = 1024
 
-// EndTransaction commits or aborts a producer's transaction in queues of this shard. It returns one error per queue
+// End commits or aborts a producer's transaction in queues of this shard. It returns one error per queue
 // once the result is durable. Ending a transaction again has no effect, and a queue without records of the transaction
 // still fences the producer's older epochs. The call has no effect if the replica loses leadership after it was made,
 // even if it regains leadership.
 //
 // Per-queue errors: ErrUnknownQueue, ErrInvalidProducerEpoch, ErrFencedCoordinator, ErrTooManyTransactions. Other
 // errors come from the log.
-func (s *Store) EndTransaction(ctx context.Context, end TransactionEnd, queues []message.Queue) ([]error, error) {
+func (x *Transactions) End(ctx context.Context, end TransactionEnd, queues []message.Queue) ([]error, error) {
 	if end.ProducerID < 0 || end.ProducerEpoch < 0 {
 		return nil, fmt.Errorf("producer %d with epoch %d cannot have transactions: %w", end.ProducerID,
 			end.ProducerEpoch, ErrInvalidProducerEpoch)
 	}
-	term, leads := s.CoordinatorEpoch()
+	term, leads := x.store.Slots().CoordinatorEpoch()
 	if !leads {
 		return nil, ErrNotLeader
 	}
@@ -51,7 +51,7 @@ func (s *Store) EndTransaction(ctx context.Context, end TransactionEnd, queues [
 		for i, at := range remaining[:n] {
 			part[i] = queues[at]
 		}
-		ended, err := await[state.Ended](ctx, s.propose(s.endCommand(term, end, part)))
+		ended, err := await[state.Ended](ctx, x.store.propose(x.store.endCommand(term, end, part)))
 		if err != nil {
 			return nil, fmt.Errorf("end the transaction of producer %d: %w", end.ProducerID, err)
 		}
@@ -74,24 +74,24 @@ type PendingEnd struct {
 	ticket *raftlog.Ticket
 }
 
-// EndTransactionLater is an asynchronous EndTransaction bound to a coordinator epoch. It covers the given queues that
+// EndLater is an asynchronous EndTransaction bound to a coordinator epoch. It covers the given queues that
 // belong to this shard, up to the limit of one command, and returns nil if there are none. Like the CoordinateLater
 // change that precedes it in the log, it is flushed when a caller waits for it.
-func (s *Store) EndTransactionLater(term uint64, end TransactionEnd, queues []message.Queue) *PendingEnd {
+func (x *Transactions) EndLater(term uint64, end TransactionEnd, queues []message.Queue) *PendingEnd {
 	var here []message.Queue
-	s.machine.mu.RLock()
+	x.store.machine.mu.RLock()
 	for _, q := range queues {
-		if len(here) < endsPerCommand && s.machine.state.Queues.Get(q) != nil {
+		if len(here) < endsPerCommand && x.store.machine.state.Queues.Get(q) != nil {
 			here = append(here, q)
 		}
 	}
-	s.machine.mu.RUnlock()
+	x.store.machine.mu.RUnlock()
 	if len(here) == 0 {
 		return nil
 	}
-	c := s.endCommand(term, end, here)
+	c := x.store.endCommand(term, end, here)
 	c.Lazy = true
-	return &PendingEnd{here, s.log.Propose(c)}
+	return &PendingEnd{here, x.store.log.Propose(c)}
 }
 
 // Ended waits until the result is durable and returns the queues in which the transaction has ended.
@@ -143,23 +143,23 @@ func markerBatch(end *TransactionEnd, now int64) message.Batch {
 // queue.
 type Verification = state.Verification
 
-// InTransaction reports whether a producer has an open transaction in a queue, to which its next transactional batch
+// IsOpen reports whether a producer has an open transaction in a queue, to which its next transactional batch
 // belongs. If not, the caller must then query the coordinator and pass the result in Append.Verified, with checkedAt as
 // Verification.CheckedAt. A new leader first applies its log, because an earlier transaction end that was applied
 // afterwards would invalidate the verification. Errors are those of Barrier.
-func (s *Store) InTransaction(
+func (x *Transactions) IsOpen(
 	ctx context.Context, q message.Queue, producer int64, epoch int16,
 ) (open bool, checkedAt uint64, err error) {
-	if !s.log.Serving() {
-		if err := s.Barrier(ctx); err != nil {
+	if !x.store.log.Serving() {
+		if err := x.store.Barrier(ctx); err != nil {
 			return false, 0, err
 		}
 	}
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	if known := s.machine.state.Queues.Get(q); known != nil {
-		begun, current := s.machine.state.Producers.Transaction(state.ProducerKey{Queue: known.ID, ID: producer})
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	if known := x.store.machine.state.Queues.Get(q); known != nil {
+		begun, current := x.store.machine.state.Producers.Transaction(state.ProducerKey{Queue: known.ID, ID: producer})
 		open = begun >= 0 && current == epoch
 	}
-	return open, s.machine.state.Applied, nil
+	return open, x.store.machine.state.Applied, nil
 }

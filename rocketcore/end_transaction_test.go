@@ -26,7 +26,7 @@ func transactional(id int64, epoch int16, sequence int32, values ...string) mess
 func appendVerified(t *testing.T, s *Store, q message.Queue, b message.Batch) (Appended, error) {
 	t.Helper()
 	a := Append{Queue: q, Batch: b, Keyless: true}
-	open, checkedAt, err := s.InTransaction(t.Context(), q, b.ProducerID(), b.ProducerEpoch())
+	open, checkedAt, err := s.Transactions().IsOpen(t.Context(), q, b.ProducerID(), b.ProducerEpoch())
 	if err != nil {
 		return Appended{}, err
 	}
@@ -45,7 +45,7 @@ func TestEndTransaction(t *testing.T) {
 	}
 	end := TransactionEnd{ProducerID: 7, CoordinatorEpoch: 3, Commit: true}
 	for range 2 { // a coordinator retries if it gets no response
-		got, err := s.EndTransaction(testContext(t), end, []message.Queue{a, missing, b})
+		got, err := s.Transactions().End(testContext(t), end, []message.Queue{a, missing, b})
 		if err != nil || got[0] != nil || !errors.Is(got[1], ErrUnknownQueue) || got[2] != nil {
 			t.Fatalf("%v, %v", got, err)
 		}
@@ -68,7 +68,7 @@ func TestEndTransaction(t *testing.T) {
 	}
 	older := end
 	older.CoordinatorEpoch--
-	if got, err := s.EndTransaction(testContext(t), older, []message.Queue{a}); err != nil ||
+	if got, err := s.Transactions().End(testContext(t), older, []message.Queue{a}); err != nil ||
 		!errors.Is(got[0], ErrFencedCoordinator) {
 		t.Errorf("an older coordinator: %v, %v", got, err)
 	}
@@ -90,7 +90,7 @@ func TestTransactionInCoordinatorShard(t *testing.T) {
 			t.Helper()
 			c := NewChange(term)
 			c.Put("tx", []byte(description))
-			decided, err := s.CoordinateLater(c)
+			decided, err := s.Records().WriteLater(c)
 			must.OK(t, err)
 			return decided
 		}
@@ -111,7 +111,7 @@ func TestTransactionInCoordinatorShard(t *testing.T) {
 		}
 		before = entries()
 		decided := decide(term, "committed")
-		ending := s.EndTransactionLater(term, end, []message.Queue{testQueue(9, 0), q})
+		ending := s.Transactions().EndLater(term, end, []message.Queue{testQueue(9, 0), q})
 		if got := ending.Ended(t.Context()); !slices.Equal(got, []message.Queue{q}) || decided.Err() != nil ||
 			entries() != before+1 {
 			t.Errorf("ended in %v, %v, in %d entries", got, decided.Err(), entries()-before)
@@ -124,13 +124,13 @@ func TestTransactionInCoordinatorShard(t *testing.T) {
 		if _, err := appended(other, 1); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("a batch behind it: %v", err)
 		}
-		if got := s.EndTransactionLater(other, end, []message.Queue{q}).Ended(t.Context()); len(got) > 0 {
+		if got := s.Transactions().EndLater(other, end, []message.Queue{q}).Ended(t.Context()); len(got) > 0 {
 			t.Errorf("its end: %v", got)
 		}
-		if s.EndTransactionLater(term, end, []message.Queue{testQueue(9, 0)}) != nil {
+		if s.Transactions().EndLater(term, end, []message.Queue{testQueue(9, 0)}) != nil {
 			t.Error("the shard does not have this queue")
 		}
-		if record, _ := s.State("tx"); string(record) != "committed" {
+		if record, _ := s.Records().Get("tx"); string(record) != "committed" {
 			t.Errorf("the coordinator's record is %q", record)
 		}
 		if bounds, err := s.Bounds(q); err != nil || bounds.End != 2 {

@@ -40,7 +40,7 @@ type ErasureStatus struct {
 // ErasureStatus returns the state of erasure on this replica.
 func (s *Store) ErasureStatus() ErasureStatus {
 	freed := s.freedBytes()
-	dead := max(s.LogBytes()-s.retainedBytes(), 0)
+	dead := max(s.Space().LogBytes()-s.retainedBytes(), 0)
 	e := &s.erasure
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -62,7 +62,7 @@ func (s *Store) eraseLoop() {
 	retry := min(period, eraseRetry)
 	// The time of the last pass is not stored. A restart repeats it, unless the whole log is younger than a period.
 	age := time.Duration(s.Now()-cmp.Or(s.log.Segments()[0].FirstTime, s.Now())) * time.Millisecond
-	unknown := -s.Dropped()
+	unknown := -s.Space().Dropped()
 	s.erasure.mu.Lock()
 	s.erasure.erased, s.erasure.closed = unknown, 0
 	s.erasure.mu.Unlock()

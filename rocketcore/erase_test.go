@@ -38,7 +38,7 @@ func TestDeletedRecordsLeaveDisk(t *testing.T) {
 			for range 400 {
 				mustAppend(w, s, Append{Queue: private, Batch: batchOf(s.Now(), strings.Repeat("secret", 170))})
 			}
-			_, err := s.Trim(w.Context(), private, 400)
+			_, err := s.Queues().Trim(w.Context(), private, 400)
 			must.OK(w, err)
 			w.freeLog(s)
 			return w.fill(s, kept, 170)
@@ -59,7 +59,7 @@ func TestDeletedRecordsLeaveDisk(t *testing.T) {
 				if len(search.Files(w, fs, "shard", "secret")) == 0 {
 					w.Fatal("the search does not find the record")
 				}
-				must.OK(w, s.DeleteQueues(w.Context(), []message.Queue{private}))
+				must.OK(w, s.Queues().Delete(w.Context(), []message.Queue{private}))
 				if name != "delayed" && s.ErasureStatus().PendingBytes == 0 {
 					w.Error("no pending bytes are reported")
 				}
@@ -86,7 +86,7 @@ func TestErasureCopiesNoCleanSegment(t *testing.T) {
 		s := openStore(w, cfg)
 		openQueues(w, s, q)
 		want := w.fill(s, q, 500)
-		_, err := s.Trim(w.Context(), q, 10)
+		_, err := s.Queues().Trim(w.Context(), q, 10)
 		must.OK(w, err)
 		bubble.Sleep(2 * time.Hour)
 		for i, g := range s.log.Segments() {
@@ -116,7 +116,7 @@ func TestTrimmedRecordsLeaveCompactedFile(t *testing.T) {
 		if found := search.Files(w, fs, "shard", "secret"); len(found) != 1 {
 			w.Fatalf("before the trim, the record is in %v", found)
 		}
-		_, err := s.Trim(w.Context(), q, 1)
+		_, err := s.Queues().Trim(w.Context(), q, 1)
 		must.OK(w, err)
 		bubble.Sleep(time.Hour)
 		if found := search.Files(w, fs, "shard", "secret"); len(found) > 0 {

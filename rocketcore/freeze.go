@@ -13,21 +13,21 @@ const LateKeyPrefix = state.LateKeyPrefix
 
 // SetFrozen freezes or thaws a queue. A frozen queue rejects new messages with ErrReadOnly, except those under a key
 // with LateKeyPrefix. Its open transactions can still end, and its delayed messages are still delivered.
-func (s *Store) SetFrozen(ctx context.Context, q message.Queue, frozen bool) error {
+func (x *Mirrors) SetFrozen(ctx context.Context, q message.Queue, frozen bool) error {
 	c := &state.ControlMirror{Do: state.ThawQueue, Queue: q, Generation: 1}
 	if frozen {
 		c.Do = state.FreezeQueue
 	}
-	if _, err := s.propose(state.Propose(c)).Wait(ctx); err != nil {
+	if _, err := x.store.propose(state.Propose(c)).Wait(ctx); err != nil {
 		return fmt.Errorf("freeze or thaw queue %s: %w", q, fromLog(err))
 	}
 	return nil
 }
 
 // IsFrozen reports whether a queue is frozen, as applied on this replica.
-func (s *Store) IsFrozen(q message.Queue) bool {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	m := s.machine.state.Mirrors.Get(q)
+func (x *Mirrors) IsFrozen(q message.Queue) bool {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	m := x.store.machine.state.Mirrors.Get(q)
 	return m != nil && m.Frozen
 }

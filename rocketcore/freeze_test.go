@@ -20,17 +20,17 @@ func TestFrozenQueueRejectsNewMessages(t *testing.T) {
 			_, err := s.Append(a).Wait(t.Context())
 			return err
 		}
-		wantError(t, "freeze a missing queue", s.SetFrozen(t.Context(), q, true), ErrUnknownQueue)
+		wantError(t, "freeze a missing queue", s.Mirrors().SetFrozen(t.Context(), q, true), ErrUnknownQueue)
 		openQueues(t, s, q)
-		must.OK(t, s.SetFrozen(t.Context(), q, true))
+		must.OK(t, s.Mirrors().SetFrozen(t.Context(), q, true))
 		must.OK(t, s.Close())
 		s = openStore(t, testConfig(fs))
 		wantError(t, "append", appendUnder(""), ErrReadOnly)
 		wantError(t, "append under a key", appendUnder("retry"), ErrReadOnly)
-		_, err := s.Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "a")}, Group: "g"}).Wait(t.Context())
+		_, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "a")}, Group: "g"}).Wait(t.Context())
 		wantError(t, "prepare", err, ErrReadOnly)
 		must.OK(t, appendUnder(LateKeyPrefix+"1"))
-		must.OK(t, s.SetFrozen(t.Context(), q, false))
+		must.OK(t, s.Mirrors().SetFrozen(t.Context(), q, false))
 		must.OK(t, appendUnder(""))
 	})
 }

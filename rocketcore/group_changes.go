@@ -75,23 +75,23 @@ func (r *recentChanges) from(number int64, limit int) (found []GroupChange) {
 	return found
 }
 
-// GroupChanges returns at most limit group changes in order, starting at a number. The history is complete from the log
+// Changes returns at most limit group changes in order, starting at a number. The history is complete from the log
 // time since; for older changes, only the resulting state is available (GroupOffsets, States).
-func (s *Store) GroupChanges(from int64, limit int) (changes []GroupChange, since int64) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	return s.machine.recent.from(from, limit), s.machine.recent.since
+func (x *Records) Changes(from int64, limit int) (changes []GroupChange, since int64) {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	return x.store.machine.recent.from(from, limit), x.store.machine.recent.since
 }
 
 // groupChanges is the pseudo queue ID under which waiters for group changes are registered.
 const groupChanges = math.MaxUint64
 
-// WatchGroups is Watch for changes from a number on.
-func (s *Store) WatchGroups(w *Watch, changed notify.Signal, from int64) {
-	w.machine = s.machine
+// Watch is Watch for changes from a number on.
+func (x *Records) Watch(w *Watch, changed notify.Signal, from int64) {
+	w.machine = x.store.machine
 	w.w.notify = changed
 	w.w.notified.Store(false)
-	if !s.machine.awaitChanges(&w.w, from) {
+	if !x.store.machine.awaitChanges(&w.w, from) {
 		w.w.signal()
 	}
 }

@@ -17,7 +17,7 @@ func TestGroupChangesInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	changed, w := notify.NewSignal(), Watch{}
-	s.WatchGroups(&w, changed, 1)
+	s.Records().Watch(&w, changed, 1)
 	defer w.Stop()
 	if w.Notified() {
 		t.Fatal("nothing has changed yet")
@@ -30,11 +30,11 @@ func TestGroupChangesInOrder(t *testing.T) {
 	c.Delete("kafka.group/g")
 	c.Delete("kafka.group/nobody") // changes nothing
 	c.ForgetAll("g")
-	if err := s.Coordinate(testContext(t), c); err != nil {
+	if err := s.Records().Write(testContext(t), c); err != nil {
 		t.Fatal(err)
 	}
 	<-changed
-	changes, _ := s.GroupChanges(0, 100)
+	changes, _ := s.Records().Changes(0, 100)
 	if len(changes) != 5 {
 		t.Fatalf("%d changes: %+v", len(changes), changes)
 	}
@@ -53,7 +53,7 @@ func TestGroupChangesInOrder(t *testing.T) {
 			t.Errorf("change %d is %+v, want %+v", i, got, want)
 		}
 	}
-	if rest, _ := s.GroupChanges(changes[3].Number, 1); len(rest) != 1 || rest[0].Number != changes[3].Number {
+	if rest, _ := s.Records().Changes(changes[3].Number, 1); len(rest) != 1 || rest[0].Number != changes[3].Number {
 		t.Errorf("from the fourth on: %+v", rest)
 	}
 }

@@ -21,7 +21,7 @@ func (s *Store) housekeepingLoop() {
 		case <-s.ctx.Done():
 			return
 		case <-retention.c:
-			err = s.Retain(s.ctx)
+			err = s.Space().Retain(s.ctx)
 			retention.next()
 		case <-s.retainNow:
 			err = s.trimExpired(s.ctx)

@@ -94,7 +94,7 @@ func stopped(t *testing.T) *vfs.Fault {
 		batch := message.Build([]message.Record{{Value: make([]byte, 4000)}}, o)
 		mustAppend(t, s, Append{Queue: q, Batch: batch, LogAppendTime: i%4 == 0})
 	}
-	if err := s.CommitOffsets(ctx, "g", []CommittedOffset{{Queue: q, Offset: 3}}); err != nil {
+	if err := s.Offsets().Commit(ctx, "g", []CommittedOffset{{Queue: q, Offset: 3}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := errors.Join(s.machine.index.Settle(ctx), s.Close()); err != nil {
@@ -134,7 +134,7 @@ func TestVerifyIndex(t *testing.T) {
 func TestVerifyIndexAcceptsGapInDeletedQueue(t *testing.T) {
 	fs := stopped(t)
 	s := openStore(t, testConfig(fs))
-	must.OK(t, s.DeleteQueues(t.Context(), []message.Queue{testQueue(1, 0)}))
+	must.OK(t, s.Queues().Delete(t.Context(), []message.Queue{testQueue(1, 0)}))
 	must.OK(t, errors.Join(s.log.Checkpoint(), s.Close()))
 	must.OK(t, fs.Remove("shard/index/0000000000000002.sidecar"))
 	s = openStore(t, testConfig(fs))

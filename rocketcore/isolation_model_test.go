@@ -107,7 +107,7 @@ func newTransactionModel(t *testing.T, seed uint64) *transactionModel {
 		w.disks[id+1] = vfs.NewFault(seed + uint64(id))
 		w.net.openOn(t, w.disks[id+1], id+1, []raftlog.ReplicaID{1, 2, 3})
 	}
-	if err := w.net.leader(t).OpenQueues(context.Background(), w.queues); err != nil {
+	if err := w.net.leader(t).Queues().Open(context.Background(), w.queues); err != nil {
 		t.Fatal(err)
 	}
 	return w
@@ -150,7 +150,7 @@ func (w *transactionModel) step() {
 		}
 	case n < 88:
 		if err := errors.Join(s.Log().Checkpoint(), s.machine.index.Settle(context.Background()),
-			s.Retain(context.Background())); err != nil {
+			s.Space().Retain(context.Background())); err != nil {
 			w.t.Errorf("replica %d: %v", id, err)
 		}
 		s.packAll(w.t)
@@ -226,7 +226,7 @@ func (w *transactionModel) append(a Append, entries []modelEntry) (base message.
 	w.lead(func(s *Store) error {
 		a := a
 		if a.Batch.IsTransactional() {
-			open, checkedAt, err := s.InTransaction(context.Background(), a.Queue, a.Batch.ProducerID(),
+			open, checkedAt, err := s.Transactions().IsOpen(context.Background(), a.Queue, a.Batch.ProducerID(),
 				a.Batch.ProducerEpoch())
 			if err != nil {
 				return err
@@ -268,7 +268,7 @@ func (w *transactionModel) end(p *transactor) {
 	for range 1 + w.rng.IntN(3) {
 		var errs []error
 		w.lead(func(s *Store) (err error) {
-			errs, err = s.EndTransaction(context.Background(), TransactionEnd{
+			errs, err = s.Transactions().End(context.Background(), TransactionEnd{
 				ProducerID: p.id, ProducerEpoch: p.epoch, CoordinatorEpoch: 5, Commit: !x.aborted, Bumped: p.bumps,
 			}, w.queues)
 			return err
@@ -315,7 +315,7 @@ func (w *transactionModel) trim() {
 	start := w.start[q]
 	to := start + message.Offset(w.rng.IntN(len(w.written[q])-int(start)+1)/4)
 	w.lead(func(s *Store) error {
-		_, err := s.Trim(context.Background(), q, to)
+		_, err := s.Queues().Trim(context.Background(), q, to)
 		return err
 	})
 	w.start[q] = to

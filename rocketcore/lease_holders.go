@@ -52,17 +52,17 @@ type LeaseHolder struct {
 	DeliveryCount int   // the highest delivery count of the records
 }
 
-// LeaseHolders lists the holders of a group's first maxCounted unacknowledged records in a queue, in offset order.
-func (s *Store) LeaseHolders(group string, queue message.Queue) (holders []LeaseHolder) {
+// Holders lists the holders of a group's first maxCounted unacknowledged records in a queue, in offset order.
+func (x *Leases) Holders(group string, queue message.Queue) (holders []LeaseHolder) {
 	k, names := state.OffsetKey{Group: group, Queue: queue}, map[uint64]string{}
-	s.holders.mu.Lock()
-	for i := range s.holders.all {
-		if h := &s.holders.all[i]; h.key == k {
+	x.store.holders.mu.Lock()
+	for i := range x.store.holders.all {
+		if h := &x.store.holders.all[i]; h.key == k {
 			names[h.holder] = h.member
 		}
 	}
-	s.holders.mu.Unlock()
-	m, now := s.machine, s.Now()
+	x.store.holders.mu.Unlock()
+	m, now := x.store.machine, x.store.Now()
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	q := m.state.LeasedQueues.Get(k)

@@ -19,7 +19,7 @@ func TestLeaseHolders(t *testing.T) {
 		s := l.net.leader(t)
 		for holder := uint64(1); holder <= 50; holder++ {
 			l.write()
-			acquiring, err := s.Acquire(t.Context(), &Acquisition{
+			acquiring, err := s.Leases().Acquire(t.Context(), &Acquisition{
 				Group: "g", Queue: l.queue, Holder: holder, Member: fmt.Sprint("member-", holder), For: time.Hour,
 				Records: 1, Limit: 10,
 				Take: func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take },
@@ -28,12 +28,12 @@ func TestLeaseHolders(t *testing.T) {
 			got, err := acquiring.Wait(t.Context())
 			must.OK(t, err)
 			if holder != 3 {
-				_, _, err = s.Acknowledge(t.Context(), "g", l.queue,
+				_, _, err = s.Leases().Acknowledge(t.Context(), "g", l.queue,
 					[]Acknowledgement{{Offset: got.Records[0].Offset, Holder: holder, Do: Accept}})
 				must.OK(t, err)
 			}
 		}
-		if h := s.LeaseHolders("g", l.queue); len(h) != 1 || h[0].Member != "member-3" || h[0].First != 2 ||
+		if h := s.Leases().Holders("g", l.queue); len(h) != 1 || h[0].Member != "member-3" || h[0].First != 2 ||
 			h[0].Records != 1 || h[0].DeliveryCount != 1 {
 			t.Errorf("the holders are %+v", h)
 		}

@@ -25,7 +25,8 @@ const acquirePause = 20 * time.Millisecond
 
 // Watch adds the queue of an acquisition that returned no records. It reads Group, Queue, Begin, Ordered,
 // ByMessageGroup, Limit and Uncommitted.
-func (w *LeaseWaiter) Watch(s *Store, a *Acquisition) {
+func (w *LeaseWaiter) Watch(l *Leases, a *Acquisition) {
+	s := l.store
 	watch := &leaseWatch{}
 	w.watches = append(w.watches, watch)
 	if due := s.watchLeases(watch, w.changed, a); due > 0 {

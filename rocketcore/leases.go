@@ -29,9 +29,9 @@ type LeaseProgress struct {
 	Holder   uint64
 }
 
-// LeaseProgress returns a group's progress in a queue, or false if the group has never acquired records there.
-func (s *Store) LeaseProgress(group string, q message.Queue) (LeaseProgress, bool) {
-	m, k := s.machine, state.OffsetKey{Group: group, Queue: q}
+// Progress returns a group's progress in a queue, or false if the group has never acquired records there.
+func (x *Leases) Progress(group string, q message.Queue) (LeaseProgress, bool) {
+	m, k := x.store.machine, state.OffsetKey{Group: group, Queue: q}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if leased := m.state.LeasedQueues.Get(k); leased != nil {
@@ -42,8 +42,8 @@ func (s *Store) LeaseProgress(group string, q message.Queue) (LeaseProgress, boo
 
 // DeliveryCount returns the delivery count of an unacknowledged record. open is false if the group has acknowledged or
 // never acquired the record.
-func (s *Store) DeliveryCount(group string, q message.Queue, at message.Offset) (count int, open bool) {
-	m := s.machine
+func (x *Leases) DeliveryCount(group string, q message.Queue, at message.Offset) (count int, open bool) {
+	m := x.store.machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if leased := m.state.LeasedQueues.Get(state.OffsetKey{Group: group, Queue: q}); leased != nil {
@@ -54,9 +54,9 @@ func (s *Store) DeliveryCount(group string, q message.Queue, at message.Offset) 
 	return 0, false
 }
 
-// ListLeaseProgress lists the progress of a group, or of all groups if group is "", in no particular order.
-func (s *Store) ListLeaseProgress(group string) (all []LeaseProgress) {
-	m, now := s.machine, s.Now()
+// ListProgress lists the progress of a group, or of all groups if group is "", in no particular order.
+func (x *Leases) ListProgress(group string) (all []LeaseProgress) {
+	m, now := x.store.machine, x.store.Now()
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for k, q := range m.state.LeasedQueues.All() {
@@ -139,9 +139,9 @@ type OpenLease struct {
 	DeliveryCount int    // deliveries so far
 }
 
-// OpenLeases lists a group's unacknowledged records in a queue from offset first to last, in order.
-func (s *Store) OpenLeases(group string, q message.Queue, first, last message.Offset) (open []OpenLease) {
-	m := s.machine
+// ListOpen lists a group's unacknowledged records in a queue from offset first to last, in order.
+func (x *Leases) ListOpen(group string, q message.Queue, first, last message.Offset) (open []OpenLease) {
+	m := x.store.machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	leased := m.state.LeasedQueues.Get(state.OffsetKey{Group: group, Queue: q})

@@ -145,13 +145,13 @@ func (s *Store) resolveLocal(ctx context.Context, p message.Position) (f Found, 
 	}
 	ordinal = int(p - message.Position(row.At))
 	if row.Due == state.PreparedDue {
-		h, missing := s.Prepared(message.Position(row.At))
+		h, missing := s.HalfMessages().Get(message.Position(row.At))
 		if missing == nil {
-			f, err = s.ReadPrepared(ctx, h)
+			f, err = s.HalfMessages().Read(ctx, h)
 			return f, ordinal, err
 		}
 	} else if s.isPending(row.Key()) {
-		f, err = s.ReadDelayed(ctx, Delayed{
+		f, err = s.Timers().Read(ctx, Delayed{
 			q, row.Due, message.Position(row.At), int(row.Count), int(row.Size), row.IDHash, row,
 		})
 		return f, ordinal, err

@@ -69,7 +69,7 @@ func TestFindByKey(t *testing.T) {
 	s := openStore(t, cfg)
 	ctx := testContext(t)
 	queues := []message.Queue{testQueue(1, 0), testQueue(1, 1), testQueue(2, 0)}
-	if err := s.OpenQueues(ctx, queues); err != nil {
+	if err := s.Queues().Open(ctx, queues); err != nil {
 		t.Fatal(err)
 	}
 	var stored []Appended
@@ -115,13 +115,13 @@ func TestFindByKey(t *testing.T) {
 	if d.Position() != stored[1].Position || d.Batch.Time != stored[1].Time || string(d.Batch.Attributes) != "\x01" {
 		t.Errorf("found %+v, stored %+v", d, stored[1])
 	}
-	if _, err := s.Trim(ctx, queues[0], 1); err != nil {
+	if _, err := s.Queues().Trim(ctx, queues[0], 1); err != nil {
 		t.Fatal(err)
 	}
 	if got := values(mustFind(t, s, 1, "order-1", false, FindOptions{})); got != "0:3=e 1:0=d 0:2=c" {
 		t.Errorf("after a trim: %s", got)
 	}
-	if err := s.DeleteQueues(ctx, queues[:1]); err != nil {
+	if err := s.Queues().Delete(ctx, queues[:1]); err != nil {
 		t.Fatal(err)
 	}
 	if got := values(mustFind(t, s, 1, "order-1", false, FindOptions{})); got != "1:0=d" {
@@ -298,7 +298,7 @@ func (h *keyHistory) step() {
 		h.s.packAll(t)
 	case 0:
 		if _, ok := h.open[q]; ok {
-			if err := h.s.DeleteQueues(ctx, []message.Queue{q}); err != nil {
+			if err := h.s.Queues().Delete(ctx, []message.Queue{q}); err != nil {
 				t.Fatal(err)
 			}
 			delete(h.open, q)
@@ -306,12 +306,12 @@ func (h *keyHistory) step() {
 		}
 	case 1:
 		if b, err := h.s.Bounds(q); err == nil {
-			start, err := h.s.Trim(ctx, q, b.Start+message.Offset(h.r.Int64N(int64(b.End-b.Start)+1)))
+			start, err := h.s.Queues().Trim(ctx, q, b.Start+message.Offset(h.r.Int64N(int64(b.End-b.Start)+1)))
 			if err != nil {
 				t.Fatal(err)
 			}
 			h.open[q] = start
-			if err := h.s.Retain(ctx); err != nil { // frees segments
+			if err := h.s.Space().Retain(ctx); err != nil { // frees segments
 				t.Fatal(err)
 			}
 		}
@@ -493,7 +493,7 @@ func TestFindAfterDelivery(t *testing.T) {
 		want("late", "0:1=now")
 		var prepared []message.Position
 		for i, value := range []string{"committed", "rolled back", "undecided"} {
-			at, err := s.Prepare(Preparation{Append: Append{Queue: a, Batch: batch("half", value)},
+			at, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: a, Batch: batch("half", value)},
 				Group: fmt.Sprint("g", i)}).Wait(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -507,19 +507,19 @@ func TestFindAfterDelivery(t *testing.T) {
 					keyed(fmt.Sprint("fill-", i), "", "", strings.Repeat("x", 1000))),
 			})
 		}
-		if err := s.Decide(t.Context(), prepared[0], OutcomeCommit, a); err != nil {
+		if err := s.HalfMessages().Decide(t.Context(), prepared[0], OutcomeCommit, a); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Decide(t.Context(), prepared[1], OutcomeRollback, message.Queue{}); err != nil {
+		if err := s.HalfMessages().Decide(t.Context(), prepared[1], OutcomeRollback, message.Queue{}); err != nil {
 			t.Fatal(err)
 		}
-		waiting, err := s.Delayed(t.Context(), DelayedOptions{})
+		waiting, err := s.Timers().List(t.Context(), DelayedOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, d := range waiting {
 			if d.Position == recalled.Position {
-				if _, err := s.Recall(t.Context(), d); err != nil {
+				if _, err := s.Timers().Recall(t.Context(), d); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -23,7 +23,7 @@ type machine struct {
 	counters *counters
 	faults   InjectedFaults
 	numbered func() bool // Config.NumberChanges
-	slots    atomic.Pointer[Slots]
+	slots    atomic.Pointer[SlotView]
 
 	mu    sync.RWMutex
 	state *state.State   // Restore replaces it
@@ -62,7 +62,7 @@ func newMachine(c *counters, cfg *Config) *machine {
 		counters: c, faults: faults, numbered: numbered, state: state.New(faults), scheduled: func(*index.Hidden) {},
 		keys: keyindex.NewFeed(), pieces: map[uint64]*pieces{}, waiters: map[uint64]*waiter{},
 	}
-	m.slots.Store(newSlots(state.Slots{}))
+	m.slots.Store(newSlotView(state.Slots{}))
 	return m
 }
 

@@ -184,7 +184,7 @@ func (w *world) step() {
 	switch n := w.rng.IntN(100); {
 	case n < 6:
 		queues := []message.Queue{w.queue(), w.queue()}
-		err := w.store.OpenQueues(ctx, queues)
+		err := w.store.Queues().Open(ctx, queues)
 		w.record("open %v", err)
 		for _, q := range queues {
 			if w.model.queues[q] == nil {
@@ -193,7 +193,7 @@ func (w *world) step() {
 		}
 	case n < 8:
 		q := w.queue()
-		w.record("delete %v", w.store.DeleteQueues(ctx, []message.Queue{q}))
+		w.record("delete %v", w.store.Queues().Delete(ctx, []message.Queue{q}))
 		delete(w.model.queues, q)
 	case n < 62:
 		w.append(false)
@@ -202,13 +202,13 @@ func (w *world) step() {
 	case n < 84:
 		w.trim()
 	case n < 86:
-		w.record("retain %v", w.store.Retain(ctx))
+		w.record("retain %v", w.store.Space().Retain(ctx))
 		w.model.retain(w.cfg.Retention)
 	case n < 94:
 		w.commit()
 	case n < 95:
 		group := w.group()
-		w.record("forget %v", w.store.DeleteOffsets(ctx, group, nil))
+		w.record("forget %v", w.store.Offsets().Delete(ctx, group, nil))
 		maps.DeleteFunc(w.model.progress, func(k state.OffsetKey, _ CommittedOffset) bool { return k.Group == group })
 	default:
 		w.check(w.queue())
@@ -290,7 +290,7 @@ func (w *world) trim() {
 	if m != nil && m.end > 0 && w.rng.IntN(2) == 0 {
 		to = m.start + message.Offset(w.rng.Int64N(int64(m.end-m.start)+2))
 	}
-	start, err := w.store.Trim(context.Background(), q, to)
+	start, err := w.store.Queues().Trim(context.Background(), q, to)
 	var want error
 	switch {
 	case m == nil:
@@ -314,10 +314,10 @@ func (w *world) commit() {
 		Rewind: w.rng.IntN(3) == 0,
 	}
 	if w.rng.IntN(2) == 0 {
-		w.store.CommitLater(group, p)
-		w.record("flush %v", w.store.FlushOffsets(context.Background()))
+		w.store.Offsets().CommitLater(group, p)
+		w.record("flush %v", w.store.Offsets().Flush(context.Background()))
 	} else {
-		w.record("commit %v", w.store.CommitOffsets(context.Background(), group, []CommittedOffset{p}))
+		w.record("commit %v", w.store.Offsets().Commit(context.Background(), group, []CommittedOffset{p}))
 	}
 	if old, ok := w.model.progress[k]; !ok || p.Offset >= old.Offset || p.Rewind {
 		p.Rewind = false
@@ -327,7 +327,7 @@ func (w *world) commit() {
 
 func (w *world) checkAll() {
 	w.t.Helper()
-	if got, want := w.store.Queues(),
+	if got, want := w.store.Queues().List(),
 		slices.SortedFunc(maps.Keys(w.model.queues), message.Queue.Compare); !slices.Equal(got, want) {
 		w.t.Fatalf("queues %v, want %v", got, want)
 	}
@@ -335,8 +335,8 @@ func (w *world) checkAll() {
 		w.check(q)
 	}
 	got := map[state.OffsetKey]CommittedOffset{}
-	for _, g := range w.store.Groups() {
-		for _, p := range w.store.GroupOffsets(g) {
+	for _, g := range w.store.Offsets().Groups() {
+		for _, p := range w.store.Offsets().OfGroup(g) {
 			p.CommitTime, p.Number = 0, 0
 			got[state.OffsetKey{Group: g, Queue: p.Queue}] = p
 		}

@@ -13,7 +13,7 @@ func TestAppendTimes(t *testing.T) {
 	}
 	want := AppendTimes{Longest: time.Minute}
 	want.Counts[0], want.Counts[1], want.Counts[12], want.Counts[15] = 2, 1, 1, 2
-	if got := s.AppendTimes(); got != want {
+	if got := s.Stats().AppendTimes(); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }

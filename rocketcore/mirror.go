@@ -17,15 +17,15 @@ import (
 // A mirror is a queue that copies another log with its offsets, and rejects all other writes with ErrReadOnly until it
 // is promoted. The queue's end is the only record of progress.
 
-// BeginMirror makes queues mirrors, creating those that do not exist. A repeated call has no effect. A higher
+// Begin makes queues mirrors, creating those that do not exist. A repeated call has no effect. A higher
 // generation keeps the copied records and fences the writers of lower ones. The generation is not 0.
 //
 // Per-queue errors: ErrNotEmpty; ErrStaleMirror if the queue has a higher generation or was promoted in this one. Other
 // errors come from the log.
-func (s *Store) BeginMirror(ctx context.Context, generation uint64, queues []message.Queue) ([]error, error) {
+func (x *Mirrors) Begin(ctx context.Context, generation uint64, queues []message.Queue) ([]error, error) {
 	tickets := make([]*raftlog.Ticket, len(queues))
 	for i, q := range queues {
-		tickets[i] = s.propose(
+		tickets[i] = x.store.propose(
 			state.Propose(&state.ControlMirror{Do: state.BeginMirror, Queue: q, Generation: generation}))
 	}
 	errs := make([]error, len(queues))
@@ -47,11 +47,11 @@ type MirrorState struct {
 	Time       int64          // store time of the last copied batch, ms
 }
 
-// Mirrored returns a queue's mirror state as applied on this replica. ok is false if it was never a mirror.
-func (s *Store) Mirrored(q message.Queue) (_ MirrorState, ok bool) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	st := s.machine.state
+// State returns a queue's mirror state as applied on this replica. ok is false if it was never a mirror.
+func (x *Mirrors) State(q message.Queue) (_ MirrorState, ok bool) {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	st := x.store.machine.state
 	m := st.Mirrors.Get(q)
 	if m == nil {
 		return MirrorState{}, false
@@ -103,12 +103,12 @@ type MirrorWriter struct {
 	err     error
 }
 
-// MirrorWriter returns a writer that continues at the end of a mirror as applied on this replica. If that end is
+// Writer returns a writer that continues at the end of a mirror as applied on this replica. If that end is
 // outdated, its commands fail with ErrStaleMirror. Errors: ErrUnknownQueue, ErrStaleMirror.
-func (s *Store) MirrorWriter(q message.Queue, generation uint64) (*MirrorWriter, error) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	st := s.machine.state
+func (x *Mirrors) Writer(q message.Queue, generation uint64) (*MirrorWriter, error) {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	st := x.store.machine.state
 	queue := st.Queues.Get(q)
 	m := st.Mirrors.Get(q)
 	switch {
@@ -118,7 +118,7 @@ func (s *Store) MirrorWriter(q message.Queue, generation uint64) (*MirrorWriter,
 		return nil, fmt.Errorf("queue %s: %w", q, ErrStaleMirror)
 	}
 	w := &MirrorWriter{
-		store: s, queue: q, generation: generation, end: queue.End, time: m.Time, open: map[int64]OpenTransaction{},
+		store: x.store, queue: q, generation: generation, end: queue.End, time: m.Time, open: map[int64]OpenTransaction{},
 	}
 	for id, p := range st.Producers.OpenIn(queue) {
 		w.open[id] = OpenTransaction{id, p.Epoch, p.Begun}

@@ -20,9 +20,9 @@ import (
 
 func beginMirror(t *testing.T, s *Store, q message.Queue, generation uint64) *MirrorWriter {
 	t.Helper()
-	errs, err := s.BeginMirror(t.Context(), generation, []message.Queue{q})
+	errs, err := s.Mirrors().Begin(t.Context(), generation, []message.Queue{q})
 	must.OK(t, errors.Join(append(errs, err)...))
-	w, err := s.MirrorWriter(q, generation)
+	w, err := s.Mirrors().Writer(q, generation)
 	must.OK(t, err)
 	return w
 }
@@ -117,7 +117,7 @@ func TestMirrorFencesWriters(t *testing.T) {
 	ctx := t.Context()
 	openQueues(t, s, used)
 	mustAppend(t, s, Append{Queue: used, Batch: batchOf(1, "own")})
-	errs, err := s.BeginMirror(ctx, 1, []message.Queue{used})
+	errs, err := s.Mirrors().Begin(ctx, 1, []message.Queue{used})
 	must.OK(t, err)
 	wantError(t, "mirror a used queue", errs[0], ErrNotEmpty)
 
@@ -131,9 +131,9 @@ func TestMirrorFencesWriters(t *testing.T) {
 	wantError(t, "append", err, ErrReadOnly)
 	_, err = s.Append(Append{Queue: q, Batch: batchOf(1, "x"), Due: s.Now() + 1000}).Wait(ctx)
 	wantError(t, "schedule", err, ErrReadOnly)
-	_, err = s.Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "x")}, Group: "g"}).Wait(ctx)
+	_, err = s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "x")}, Group: "g"}).Wait(ctx)
 	wantError(t, "prepare", err, ErrReadOnly)
-	errs, err = s.EndTransaction(ctx, TransactionEnd{ProducerID: 3, Commit: true}, []message.Queue{q})
+	errs, err = s.Transactions().End(ctx, TransactionEnd{ProducerID: 3, Commit: true}, []message.Queue{q})
 	must.OK(t, err)
 	wantError(t, "end a transaction", errs[0], ErrReadOnly)
 
@@ -149,7 +149,7 @@ func TestMirrorFencesWriters(t *testing.T) {
 	}
 	w.Promote(false)
 	must.OK(t, w.Wait(ctx))
-	errs, err = s.BeginMirror(ctx, 2, []message.Queue{q})
+	errs, err = s.Mirrors().Begin(ctx, 2, []message.Queue{q})
 	must.OK(t, err)
 	wantError(t, "mirror a promoted queue", errs[0], ErrStaleMirror)
 
@@ -189,7 +189,7 @@ func TestMirrorKeepsStoreTimes(t *testing.T) {
 		if at, _, err := s.Search().StoredAt(ctx, q, 35); at != began+4*hour || err != nil {
 			t.Errorf("offset 35 was stored %d ms after the first: %v", at-began, err)
 		}
-		must.OK(t, s.Retain(ctx))
+		must.OK(t, s.Space().Retain(ctx))
 		if b, _ := s.Bounds(q); b.Start != 100 {
 			t.Errorf("retention keeps the offsets from %d, want 100", b.Start)
 		}

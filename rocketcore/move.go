@@ -30,26 +30,26 @@ const (
 // MovedRecord is a coordinator record that moves with a queue.
 type MovedRecord = state.MovedRecord
 
-// MoveOf returns a queue's state in a move, as applied on this replica.
-func (s *Store) MoveOf(q message.Queue) QueueMove {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	return s.machine.state.Moves.Get(q)
+// Of returns a queue's state in a move, as applied on this replica.
+func (x *Moves) Of(q message.Queue) QueueMove {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	return x.store.machine.state.Moves.Get(q)
 }
 
-// Moves returns the queues that are moving. completed changes whenever a queue has arrived or departed.
-func (s *Store) Moves() (moving map[message.Queue]QueueMove, completed uint64) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	return s.machine.state.Moves.Active(), s.machine.state.Moves.Completed
+// Active returns the queues that are moving. completed changes whenever a queue has arrived or departed.
+func (x *Moves) Active() (moving map[message.Queue]QueueMove, completed uint64) {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	return x.store.machine.state.Moves.Active(), x.store.machine.state.Moves.Completed
 }
 
 // Tombstones returns the queues that have departed.
-func (s *Store) Tombstones() map[message.Queue]QueueMove {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
+func (x *Moves) Tombstones() map[message.Queue]QueueMove {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
 	departed := map[message.Queue]QueueMove{}
-	for q, m := range s.machine.state.Moves.All() {
+	for q, m := range x.store.machine.state.Moves.All() {
 		if m.Phase == Departed {
 			departed[q] = *m
 		}
@@ -57,23 +57,23 @@ func (s *Store) Tombstones() map[message.Queue]QueueMove {
 	return departed
 }
 
-// MovesChanged returns a channel that is closed when the state of any queue in a move changes.
-func (s *Store) MovesChanged() <-chan struct{} { return s.machine.moves.Next() }
+// Changed returns a channel that is closed when the state of any queue in a move changes.
+func (x *Moves) Changed() <-chan struct{} { return x.store.machine.moves.Next() }
 
 // AwaitHandover waits until a queue is neither sealed nor installing, or until ctx is done.
-func (s *Store) AwaitHandover(ctx context.Context, q message.Queue) {
-	for changed := s.MovesChanged(); s.MoveOf(q).InHandover(); changed = s.MovesChanged() {
+func (x *Moves) AwaitHandover(ctx context.Context, q message.Queue) {
+	for changed := x.Changed(); x.Of(q).InHandover(); changed = x.Changed() {
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return
-		case <-s.ctx.Done():
+		case <-x.store.ctx.Done():
 			return
 		}
 	}
 }
 
-// ChangeMove takes a queue from one state to another:
+// Change takes a queue from one state to another:
 //
 //	NotMoving, Departed → Incoming   creates the queue, which must not exist
 //	Incoming → Installing            stops dropping due batches
@@ -84,15 +84,15 @@ func (s *Store) AwaitHandover(ctx context.Context, q message.Queue) {
 //	Departed → NotMoving             removes the tombstone
 //
 // Errors: ErrStaleMove if the queue is not in state from, ErrUnknownQueue, ErrReadOnly, and the log's errors.
-func (s *Store) ChangeMove(ctx context.Context, q message.Queue, from, to QueueMove) error {
-	if _, err := s.run(ctx, &state.ChangeMove{Queue: q, From: from, To: to}); err != nil {
+func (x *Moves) Change(ctx context.Context, q message.Queue, from, to QueueMove) error {
+	if _, err := x.store.run(ctx, &state.ChangeMove{Queue: q, From: from, To: to}); err != nil {
 		return fmt.Errorf("change queue %s from %s to %s: %w", q, from.Phase, to.Phase, err)
 	}
 	return nil
 }
 
 // Depart deletes a sealed queue that now belongs to another shard, and the coordinator records that left with it.
-func (s *Store) Depart(ctx context.Context, q message.Queue, sealed QueueMove, records []string) error {
+func (x *Moves) Depart(ctx context.Context, q message.Queue, sealed QueueMove, records []string) error {
 	for {
 		n, bytes := 0, 0
 		for ; n < len(records) && bytes < departBytes; n++ {
@@ -103,7 +103,7 @@ func (s *Store) Depart(ctx context.Context, q message.Queue, sealed QueueMove, r
 		if len(records) == 0 {
 			c.To.Phase = Departed
 		}
-		if _, err := s.run(ctx, c); err != nil {
+		if _, err := x.store.run(ctx, c); err != nil {
 			return fmt.Errorf("delete queue %s after its move: %w", q, err)
 		}
 		if len(records) == 0 {
@@ -118,10 +118,10 @@ const departBytes = 256 << 10
 // EpochStart is the first offset of a leader epoch.
 type EpochStart = state.EpochStart
 
-// MirroredEpochs returns the leader epochs of the records that a queue has copied from another log, and the offset at
+// Epochs returns the leader epochs of the records that a queue has copied from another log, and the offset at
 // which these records end.
-func (s *Store) MirroredEpochs(q message.Queue) ([]EpochStart, message.Offset) {
-	v, _ := s.machine.view(q) // an unknown queue has none
+func (x *Mirrors) Epochs(q message.Queue) ([]EpochStart, message.Offset) {
+	v, _ := x.store.machine.view(q) // an unknown queue has none
 	return slices.Clone(v.epochs), v.mirrored
 }
 
@@ -134,8 +134,8 @@ func (v *view) epochAt(offset message.Offset) int32 {
 }
 
 // AdoptEpochs records the source's leader epochs for the ranges that an incoming queue adopts next.
-func (s *Store) AdoptEpochs(ctx context.Context, q message.Queue, incoming QueueMove, epochs []EpochStart) error {
-	if _, err := s.run(ctx, &state.ChangeMove{Queue: q, From: incoming, To: incoming, Epochs: epochs}); err != nil {
+func (x *Moves) AdoptEpochs(ctx context.Context, q message.Queue, incoming QueueMove, epochs []EpochStart) error {
+	if _, err := x.store.run(ctx, &state.ChangeMove{Queue: q, From: incoming, To: incoming, Epochs: epochs}); err != nil {
 		return fmt.Errorf("adopt the leader epochs of queue %s: %w", q, err)
 	}
 	return nil
@@ -143,27 +143,27 @@ func (s *Store) AdoptEpochs(ctx context.Context, q message.Queue, incoming Queue
 
 // Settle returns when all earlier proposals of this replica are applied or lost, including those whose outcome was
 // unknown.
-func (s *Store) Settle(ctx context.Context) error {
-	_, err := s.run(ctx, &state.OpenQueues{})
+func (x *Moves) Settle(ctx context.Context) error {
+	_, err := x.store.run(ctx, &state.OpenQueues{})
 	return err
 }
 
 // ExportState returns a sealed queue's producers and leases, and the given records, as the parts for InstallState.
 // Errors: ErrStaleMove unless the queue is sealed for the attempt.
-func (s *Store) ExportState(q message.Queue, attempt uint64, records []MovedRecord) ([][]byte, error) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	if m := s.machine.state.Moves.Of(q); m.Phase != Sealed || m.Attempt != attempt {
+func (x *Moves) ExportState(q message.Queue, attempt uint64, records []MovedRecord) ([][]byte, error) {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	if m := x.store.machine.state.Moves.Of(q); m.Phase != Sealed || m.Attempt != attempt {
 		return nil, fmt.Errorf("export queue %s: %w", q, ErrStaleMove)
 	}
-	return s.machine.state.Export(q, records), nil
+	return x.store.machine.state.Export(q, records), nil
 }
 
 // InstallState stores a part of ExportState in the installing queue. Parts must be installed in order.
-func (s *Store) InstallState(ctx context.Context, part []byte) error {
+func (x *Moves) InstallState(ctx context.Context, part []byte) error {
 	c, err := state.DecodeInstallState(part)
 	if err == nil {
-		_, err = s.run(ctx, c)
+		_, err = x.store.run(ctx, c)
 	}
 	if err != nil {
 		return fmt.Errorf("install the state of a moving queue: %w", err)
@@ -180,12 +180,12 @@ type HiddenCopy struct {
 }
 
 // CopyHidden stores hidden batches in an arriving queue, in order. After an error, any of them may have been stored.
-func (s *Store) CopyHidden(ctx context.Context, q message.Queue, batches []HiddenCopy) (err error) {
+func (x *Moves) CopyHidden(ctx context.Context, q message.Queue, batches []HiddenCopy) (err error) {
 	tickets := make([]*raftlog.Ticket, 0, len(batches))
 	for i := range batches {
 		h := &batches[i]
 		stored := (&Append{Queue: q}).command(&h.Part)
-		if err = s.admit(q, []Part{h.Part}, stored.Bytes()); err != nil {
+		if err = x.store.admit(q, []Part{h.Part}, stored.Bytes()); err != nil {
 			break
 		}
 		var c state.Command = &state.CopyScheduled{Schedule: state.Schedule{
@@ -193,10 +193,10 @@ func (s *Store) CopyHidden(ctx context.Context, q message.Queue, batches []Hidde
 		}}
 		if h.Prepared { // the source has applied the limit
 			c = &state.CopyPrepared{Prepare: state.Prepare{
-				Group: h.Group, Immunity: max(h.Due-s.Now(), 0), Limit: 1<<31 - 1, Append: stored,
+				Group: h.Group, Immunity: max(h.Due-x.store.Now(), 0), Limit: 1<<31 - 1, Append: stored,
 			}}
 		}
-		tickets = append(tickets, s.propose(state.Propose(c)))
+		tickets = append(tickets, x.store.propose(state.Propose(c)))
 	}
 	for _, t := range tickets {
 		if _, failed := t.Wait(ctx); failed != nil && err == nil {
@@ -221,8 +221,8 @@ type QueueSummary struct {
 }
 
 // Summary describes a queue as applied on this replica.
-func (s *Store) Summary(q message.Queue) (QueueSummary, error) {
-	m := s.machine
+func (x *Queues) Summary(q message.Queue) (QueueSummary, error) {
+	m := x.store.machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	known := m.state.Queues.Get(q)
@@ -241,11 +241,11 @@ func (s *Store) Summary(q message.Queue) (QueueSummary, error) {
 
 // RecalledSince returns the distinct due times of a queue's batches that were recalled after a QueueSummary.Applied.
 // complete is false if this replica does not remember all of them.
-func (s *Store) RecalledSince(q message.Queue, applied message.Position) (dues []int64, complete bool) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	known, recent := s.machine.state.Queues.Get(q), &s.machine.state.RecentRecalls
-	if known == nil || applied.Index() < max(recent.Since, s.machine.covered) {
+func (x *Timers) RecalledSince(q message.Queue, applied message.Position) (dues []int64, complete bool) {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	known, recent := x.store.machine.state.Queues.Get(q), &x.store.machine.state.RecentRecalls
+	if known == nil || applied.Index() < max(recent.Since, x.store.machine.covered) {
 		return nil, false
 	}
 	for _, r := range slices.Backward(recent.List) {
@@ -260,11 +260,11 @@ func (s *Store) RecalledSince(q message.Queue, applied message.Position) (dues [
 	return slices.Compact(dues), true
 }
 
-// PreparedIn lists a queue's undecided transactional messages in the order in which they were stored.
-func (s *Store) PreparedIn(q message.Queue) (list []PreparedMessage) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	for at, h := range s.machine.state.Prepared.All() {
+// InQueue lists a queue's undecided transactional messages in the order in which they were stored.
+func (x *HalfMessages) InQueue(q message.Queue) (list []PreparedMessage) {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	for at, h := range x.store.machine.state.Prepared.All() {
 		if h.Key == q {
 			list = append(list, PreparedMessage{at, h})
 		}

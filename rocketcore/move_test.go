@@ -33,7 +33,7 @@ func moveSteps(s *script) []goldenStep {
 		state.Propose(&state.Append{Queue: in, Batch: message.Build([]message.Record{{Value: []byte("a")}},
 			message.BuildOptions{Producer: &message.Producer{ID: 7}})}),
 		change(in, QueueMove{}, phase(Sealed, 7))))
-	parts, err := source.store.ExportState(in, 7, []MovedRecord{{Key: "retained", Value: []byte("v")}})
+	parts, err := source.store.Moves().ExportState(in, 7, []MovedRecord{{Key: "retained", Value: []byte("v")}})
 	must.OK(s.t, err)
 	exported, err := state.DecodeInstallState(parts[0])
 	must.OK(s.t, err)

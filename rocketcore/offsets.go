@@ -25,7 +25,7 @@ type CommittedOffset struct {
 	// Rewind allows this commit to lower the offset. Without it, a lower offset is ignored: a group moves back only at
 	// a client's request. It is not stored.
 	Rewind bool
-	// FromLeases indicates that the offset is derived from acknowledged leases (Store.Acquire). A Change stores the
+	// FromLeases indicates that the offset is derived from acknowledged leases (Leases.Acquire). A Change stores the
 	// first such commit. Later ones are ignored if another kind of commit was stored since, or the group's offset was
 	// deleted.
 	FromLeases bool
@@ -37,17 +37,17 @@ const LeaseMetadata = state.LeaseMetadata
 // commitsPerCommand limits the number of offset commits in one command.
 const commitsPerCommand = 1024
 
-// CommitOffsets stores a group's offsets and returns when the command is committed. Errors: ErrTooLarge if the metadata
+// Commit stores a group's offsets and returns when the command is committed. Errors: ErrTooLarge if the metadata
 // or group name exceeds its limit, and the log's errors.
-func (s *Store) CommitOffsets(ctx context.Context, group string, items []CommittedOffset) error {
+func (x *Offsets) Commit(ctx context.Context, group string, items []CommittedOffset) error {
 	commits := make([]state.Commit, len(items))
 	for i := range items {
-		if err := s.checkCommit(group, &items[i]); err != nil {
+		if err := x.store.checkCommit(group, &items[i]); err != nil {
 			return err
 		}
 		commits[i] = commitOf(group, &items[i])
 	}
-	return s.commit(ctx, commits)
+	return x.store.commit(ctx, commits)
 }
 
 func commitOf(group string, p *CommittedOffset) state.Commit {
@@ -101,12 +101,12 @@ func (s *Store) commit(ctx context.Context, commits []state.Commit) error {
 	return nil
 }
 
-// CommittedOffset returns a group's committed offset in a queue as applied on this replica. It excludes commits that
+// Get returns a group's committed offset in a queue as applied on this replica. It excludes commits that
 // CommitLater still buffers.
-func (s *Store) CommittedOffset(group string, q message.Queue) (CommittedOffset, bool) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	item, ok := s.machine.state.Offsets.Get(state.OffsetKey{Group: group, Queue: q})
+func (x *Offsets) Get(group string, q message.Queue) (CommittedOffset, bool) {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	item, ok := x.store.machine.state.Offsets.Get(state.OffsetKey{Group: group, Queue: q})
 	return committedOffset(q, item), ok
 }
 
@@ -117,8 +117,8 @@ func committedOffset(q message.Queue, item state.Offset) CommittedOffset {
 	}
 }
 
-// GroupOffsets returns all committed offsets of a group, in order of queues.
-func (s *Store) GroupOffsets(group string) []CommittedOffset { return s.groupRows(group, false) }
+// OfGroup returns all committed offsets of a group, in order of queues.
+func (x *Offsets) OfGroup(group string) []CommittedOffset { return x.store.groupRows(group, false) }
 
 // groupRows returns either the baselines or the committed offsets of a group.
 func (s *Store) groupRows(group string, baselines bool) []CommittedOffset {
@@ -135,29 +135,29 @@ func (s *Store) groupRows(group string, baselines bool) []CommittedOffset {
 	return out
 }
 
-// HasOffsets reports whether a group has committed offsets.
-func (s *Store) HasOffsets(group string) bool {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	return s.machine.state.Offsets.Has(group)
+// Has reports whether a group has committed offsets.
+func (x *Offsets) Has(group string) bool {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	return x.store.machine.state.Offsets.Has(group)
 }
 
 // Groups lists the groups that have committed offsets, in order, except those of closed slots.
-func (s *Store) Groups() []string {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	st := s.machine.state
+func (x *Offsets) Groups() []string {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	st := x.store.machine.state
 	return slices.DeleteFunc(st.Offsets.Groups(), func(group string) bool {
 		return !st.Slots.Holds(group) || !st.Offsets.Has(group)
 	})
 }
 
-// DeleteOffsets deletes a group's committed offsets in the given queues, or in all queues if queues is nil.
-func (s *Store) DeleteOffsets(ctx context.Context, group string, queues []message.Queue) error {
+// Delete deletes a group's committed offsets in the given queues, or in all queues if queues is nil.
+func (x *Offsets) Delete(ctx context.Context, group string, queues []message.Queue) error {
 	if len(group) > maxGroupBytes {
 		return fmt.Errorf("group name has %d bytes, the limit is %d: %w", len(group), maxGroupBytes, ErrTooLarge)
 	}
-	if err := s.runAnywhere(ctx, &state.DeleteOffsets{Group: group, All: queues == nil, Queues: queues}); err != nil {
+	if err := x.store.runAnywhere(ctx, &state.DeleteOffsets{Group: group, All: queues == nil, Queues: queues}); err != nil {
 		return fmt.Errorf("delete the committed offsets of group %q: %w", group, err)
 	}
 	return nil

@@ -29,20 +29,20 @@ func TestCommitLater(t *testing.T) {
 			return s.machine.state.Applied
 		}
 		offset := func(i int) message.Offset {
-			p, _ := s.CommittedOffset("g", q(i))
+			p, _ := s.Offsets().Get("g", q(i))
 			return p.Offset
 		}
-		if err := s.CommitOffsets(context.Background(), "other", nil); err != nil {
+		if err := s.Offsets().Commit(context.Background(), "other", nil); err != nil {
 			t.Fatal(err)
 		}
-		s.CommitLater("other", CommittedOffset{Queue: q(0)})
-		if err := s.FlushOffsets(context.Background()); err != nil {
+		s.Offsets().CommitLater("other", CommittedOffset{Queue: q(0)})
+		if err := s.Offsets().Flush(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 		begin := entries()
 		for round := range 9 { // every 100 ms
 			for i := range 50 {
-				s.CommitLater("g", CommittedOffset{Queue: q(i), Offset: message.Offset(10 + round)})
+				s.Offsets().CommitLater("g", CommittedOffset{Queue: q(i), Offset: message.Offset(10 + round)})
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
@@ -55,22 +55,22 @@ func TestCommitLater(t *testing.T) {
 		}
 		begin = entries()
 		for i := range 50 {
-			s.CommitLater("g", CommittedOffset{Queue: q(i), Offset: 18})
+			s.Offsets().CommitLater("g", CommittedOffset{Queue: q(i), Offset: 18})
 		}
 		time.Sleep(3 * time.Second)
 		if n := entries() - begin; n != 0 {
 			t.Errorf("nothing changed, %d entries", n)
 		}
-		s.CommitLater("g", CommittedOffset{Queue: q(7), Offset: 20})
-		s.CommitLater("g", CommittedOffset{Queue: q(7), Offset: 19})
-		if err := s.FlushOffsets(context.Background()); err != nil || offset(7) != 20 {
+		s.Offsets().CommitLater("g", CommittedOffset{Queue: q(7), Offset: 20})
+		s.Offsets().CommitLater("g", CommittedOffset{Queue: q(7), Offset: 19})
+		if err := s.Offsets().Flush(context.Background()); err != nil || offset(7) != 20 {
 			t.Errorf("flushed: %v, progress %d", err, offset(7))
 		}
 		for i := range maxDeferredCommits {
-			s.CommitLater("h", CommittedOffset{Queue: q(i), Offset: 1})
+			s.Offsets().CommitLater("h", CommittedOffset{Queue: q(i), Offset: 1})
 		}
 		synctest.Wait() // no time passes
-		if got := len(s.GroupOffsets("h")); got != maxDeferredCommits {
+		if got := len(s.Offsets().OfGroup("h")); got != maxDeferredCommits {
 			t.Errorf("%d of %d commits stored, though there are many", got, maxDeferredCommits)
 		}
 	})
@@ -89,15 +89,15 @@ func TestCommitProgressBounds(t *testing.T) {
 		{strings.Repeat("g", 1<<15), CommittedOffset{Queue: q, Offset: 1}, ErrTooLarge},
 		{"g", CommittedOffset{Queue: q, Offset: -1}, ErrOffsetOutOfRange},
 	} {
-		if err := s.CommitOffsets(ctx, c.group, []CommittedOffset{c.item}); !errors.Is(err, c.want) {
+		if err := s.Offsets().Commit(ctx, c.group, []CommittedOffset{c.item}); !errors.Is(err, c.want) {
 			t.Errorf("commit of %.10q, %d bytes of metadata: %v, want %v", c.group, len(c.item.Metadata), err, c.want)
 		}
 	}
-	if err := s.DeleteOffsets(ctx, "g", []message.Queue{testQueue(2, 0)}); err != nil || len(s.Groups()) != 1 {
-		t.Errorf("delete of something else: %v, groups %v", err, s.Groups())
+	if err := s.Offsets().Delete(ctx, "g", []message.Queue{testQueue(2, 0)}); err != nil || len(s.Offsets().Groups()) != 1 {
+		t.Errorf("delete of something else: %v, groups %v", err, s.Offsets().Groups())
 	}
-	if err := s.DeleteOffsets(ctx, "g", nil); err != nil || len(s.Groups()) != 0 {
-		t.Errorf("delete of all: %v, groups %v", err, s.Groups())
+	if err := s.Offsets().Delete(ctx, "g", nil); err != nil || len(s.Offsets().Groups()) != 0 {
+		t.Errorf("delete of all: %v, groups %v", err, s.Offsets().Groups())
 	}
 }
 
@@ -108,7 +108,7 @@ func TestFlushOffsetsHonorsContext(t *testing.T) {
 	defer func() { <-s.deferred.flush }()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := s.FlushOffsets(ctx); !errors.Is(err, context.Canceled) {
+	if err := s.Offsets().Flush(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("%v, want a context error", err)
 	}
 }

@@ -60,7 +60,7 @@ func TestAppendOnce(t *testing.T) {
 			again.Position != late.Position {
 			t.Errorf("late %+v, again %+v", late, again)
 		}
-		record, ok := s.State("late")
+		record, ok := s.Records().Get("late")
 		if at, note, err := ReadOnce(record); !ok || err != nil || at.Position != late.Position ||
 			string(note) != "of late" {
 			t.Errorf("record %q says %+v, %q, %v", record, at, note, err)
@@ -71,7 +71,7 @@ func TestAppendOnce(t *testing.T) {
 
 		c := NewChange(0)
 		c.Delete("late")
-		if err := s.Coordinate(t.Context(), c); err != nil {
+		if err := s.Records().Write(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 		if again := once("late", "anew", 0); again.Duplicate || again.BaseOffset != 61 {
@@ -84,7 +84,7 @@ func TestAppendOnce(t *testing.T) {
 			Idempotency: &IdempotencyKey{Key: "r"}}).Wait(t.Context()); !errors.Is(err, ErrUnknownQueue) {
 			t.Error(err)
 		}
-		if _, ok := s.State("r"); ok {
+		if _, ok := s.Records().Get("r"); ok {
 			t.Error("a rejected append is remembered")
 		}
 		if _, err := s.Append(Append{Queue: q, Batch: batchOf(0, "x"), Idempotency: &IdempotencyKey{}}).

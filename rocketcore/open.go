@@ -77,6 +77,7 @@ type Store struct {
 	// decodingLarge is held while iterating over a batch that is too large for the decoded cache.
 	decodingLarge chan struct{}
 	counters      *counters
+	subjects      subjects
 	deliveries    deliveries
 	appendTimes   appendTimes
 	deferred      deferredCommits
@@ -124,6 +125,7 @@ func newStore(cfg Config) *Store {
 	s.limits.Store(cfg.Options.limits())
 	s.counters = newCounters(cfg.Metrics)
 	s.machine = newMachine(s.counters, &cfg)
+	s.subjects = newSubjects(s)
 	s.deferred.init()
 	s.timers.init(cfg.Options.TimerWheel)
 	s.compaction.init(cfg.Cleaner)
@@ -271,9 +273,9 @@ func (s *Store) Barrier(ctx context.Context) error { return fromLog(s.log.ReadIn
 func (s *Store) Now() int64 { return s.log.LogTime() }
 
 // LogBytes returns the size of the shard's log on disk.
-func (s *Store) LogBytes() int64 {
+func (x *Space) LogBytes() int64 {
 	var sum int64
-	for _, g := range s.reader.Segments() {
+	for _, g := range x.store.reader.Segments() {
 		sum += g.Bytes
 	}
 	return sum

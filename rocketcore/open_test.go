@@ -56,7 +56,7 @@ func closeStore(t testing.TB, s *Store) {
 
 func openQueues(t testing.TB, s *Store, queues ...message.Queue) {
 	t.Helper()
-	if err := s.OpenQueues(testContext(t), queues); err != nil {
+	if err := s.Queues().Open(testContext(t), queues); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -67,12 +67,12 @@ func TestPackingPowerLoss(t *testing.T) {
 		if got := readAll(t, s, q, start); !slices.Equal(got, want[start:]) {
 			t.Fatalf("%s: %d batches are read, want %d", where, len(got), len(want))
 		}
-		list, err := s.Delayed(t.Context(), DelayedOptions{})
+		list, err := s.Timers().List(t.Context(), DelayedOptions{})
 		if err != nil || len(list) != 40 {
 			t.Fatalf("%s: %d wait, %v", where, len(list), err)
 		}
 		for _, d := range list {
-			if f, err := s.ReadDelayed(t.Context(), d); err != nil || valueOf(t, f.Batch) != "later" {
+			if f, err := s.Timers().Read(t.Context(), d); err != nil || valueOf(t, f.Batch) != "later" {
 				t.Fatalf("%s: the delayed batch is %+v, %v", where, f, err)
 			}
 		}
@@ -108,7 +108,7 @@ func TestPackingPowerLoss(t *testing.T) {
 		s = openStore(t, config(fs))
 		s.packAll(t)
 		var err error
-		if start, err = s.Trim(t.Context(), q, 13); err != nil {
+		if start, err = s.Queues().Trim(t.Context(), q, 13); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -149,7 +149,7 @@ func TestPacksFreeTheLog(t *testing.T) {
 		kept := mustAppend(t, s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, record)})
 		delayed(t, s, q, 40*24*time.Hour, "far")
 		delayed(t, s, q, 2*time.Hour, "near")
-		half, err := s.Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), "half")}, Group: "g"}).
+		half, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), "half")}, Group: "g"}).
 			Wait(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -182,7 +182,7 @@ func TestPacksFreeTheLog(t *testing.T) {
 		}
 		s = openStore(t, cfg)
 		found()
-		if err := s.Decide(t.Context(), half.Position, OutcomeCommit, message.Queue{}); err != nil {
+		if err := s.HalfMessages().Decide(t.Context(), half.Position, OutcomeCommit, message.Queue{}); err != nil {
 			t.Fatal(err)
 		}
 		clock.skipTo(days(40)+1000, time.Sleep)
@@ -249,7 +249,7 @@ func TestReadWhilePacking(t *testing.T) {
 			positions <- at.Position
 		}
 		if i%3 == 2 {
-			if _, err := s.Trim(t.Context(), q, message.Offset(12*i-80)); err != nil && i > 8 {
+			if _, err := s.Queues().Trim(t.Context(), q, message.Offset(12*i-80)); err != nil && i > 8 {
 				t.Fatal(err)
 			}
 			packs += s.packAll(t)
@@ -273,7 +273,7 @@ func TestSpaceIsFreedInOneRound(t *testing.T) {
 	cfg.Options.Log.SegmentBytes, cfg.Options.Log.CheckpointBytes = 64<<10, 24<<10
 	cfg.MergePacks = func() bool { return !older }
 	s := openStore(t, cfg)
-	if err := s.OpenQueues(t.Context(), []message.Queue{kept, gone}); err != nil {
+	if err := s.Queues().Open(t.Context(), []message.Queue{kept, gone}); err != nil {
 		t.Fatal(err)
 	}
 	n := 0
@@ -289,10 +289,10 @@ func TestSpaceIsFreedInOneRound(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := s.Trim(t.Context(), gone, message.Offset(n)); err != nil {
+		if _, err := s.Queues().Trim(t.Context(), gone, message.Offset(n)); err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(s.machine.index.Settle(t.Context()), s.Retain(t.Context())); err != nil {
+		if err := errors.Join(s.machine.index.Settle(t.Context()), s.Space().Retain(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 		files := map[uint64]bool{}
@@ -304,7 +304,7 @@ func TestSpaceIsFreedInOneRound(t *testing.T) {
 			}
 		}
 		// Allow three segments plus the packs' overhead.
-		if bytes := s.LogBytes(); bytes > int64(n)*4200+(192<<10)+int64(packs)*(9<<10) {
+		if bytes := s.Space().LogBytes(); bytes > int64(n)*4200+(192<<10)+int64(packs)*(9<<10) {
 			t.Errorf("after %d records of 4000 bytes that are kept, the log has %d bytes", n, bytes)
 		}
 		return packs + len(files)
@@ -340,7 +340,7 @@ func TestSnapshotIncludesPacks(t *testing.T) {
 			n.wires.Wait()
 		}()
 		leader := n.leader(t)
-		if err := leader.OpenQueues(ctx, []message.Queue{kept, gone}); err != nil {
+		if err := leader.Queues().Open(ctx, []message.Queue{kept, gone}); err != nil {
 			t.Fatal(err)
 		}
 		write := func(q message.Queue, text string) {
@@ -353,9 +353,9 @@ func TestSnapshotIncludesPacks(t *testing.T) {
 			write(kept, fmt.Sprintf("%01000d", i))
 			write(gone, strings.Repeat("x", 1000))
 		}
-		_, err := leader.Trim(ctx, gone, 300)
+		_, err := leader.Queues().Trim(ctx, gone, 300)
 		if err := errors.Join(err, leader.machine.index.Settle(ctx), leader.Log().Checkpoint(),
-			leader.Retain(ctx)); err != nil {
+			leader.Space().Retain(ctx)); err != nil {
 			t.Fatal(err)
 		}
 		if first := leader.Log().Segments()[0]; first.Merged == 0 {
@@ -408,7 +408,7 @@ func TestUnchangedPackIsNotRewritten(t *testing.T) {
 			if i%10 == 0 {
 				// The group name is stored in the command, outside the batch.
 				half := Append{Queue: waiting, Batch: batchOf(s.Now(), "half")}
-				_, err := s.Prepare(Preparation{Append: half, Group: strings.Repeat("g", 200)}).Wait(t.Context())
+				_, err := s.HalfMessages().Prepare(Preparation{Append: half, Group: strings.Repeat("g", 200)}).Wait(t.Context())
 				must.OK(t, err)
 			}
 		}
@@ -429,7 +429,7 @@ func TestUnchangedPackIsNotRewritten(t *testing.T) {
 		if reclaimRewrites() {
 			t.Error("a pack without expired data was rewritten")
 		}
-		_, err := s.Trim(t.Context(), small, records)
+		_, err := s.Queues().Trim(t.Context(), small, records)
 		must.OK(t, err)
 		if !reclaimRewrites() {
 			t.Error("a pack of mostly expired data was not rewritten")

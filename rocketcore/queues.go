@@ -13,24 +13,24 @@ import (
 // queuesPerCommand limits the number of queues in one command.
 const queuesPerCommand = 4096
 
-// OpenQueues creates queues, leaving existing ones unchanged, and returns when they accept appends. It bypasses queued
+// Open creates queues, leaving existing ones unchanged, and returns when they accept appends. It bypasses queued
 // appends, because a client is waiting for the topic and no earlier proposal can refer to these queues.
-func (s *Store) OpenQueues(ctx context.Context, queues []message.Queue) error {
+func (x *Queues) Open(ctx context.Context, queues []message.Queue) error {
 	for part := range slices.Chunk(queues, queuesPerCommand) {
 		c := state.Propose(&state.OpenQueues{Queues: part})
 		c.Urgent = true
-		if _, err := s.propose(c).Wait(ctx); err != nil {
+		if _, err := x.store.propose(c).Wait(ctx); err != nil {
 			return fmt.Errorf("open %d queues: %w", len(queues), fromLog(err))
 		}
 	}
 	return nil
 }
 
-// DeleteQueues deletes queues and their records; missing queues are ignored. Once it returns, none of their records are
+// Delete deletes queues and their records; missing queues are ignored. Once it returns, none of their records are
 // served. Disk space is freed shortly afterwards, for segments that become empty.
-func (s *Store) DeleteQueues(ctx context.Context, queues []message.Queue) error {
+func (x *Queues) Delete(ctx context.Context, queues []message.Queue) error {
 	for part := range slices.Chunk(queues, queuesPerCommand) {
-		if _, err := s.run(ctx, &state.DeleteQueues{Queues: part}); err != nil {
+		if _, err := x.store.run(ctx, &state.DeleteQueues{Queues: part}); err != nil {
 			return fmt.Errorf("delete %d queues: %w", len(queues), err)
 		}
 	}
@@ -39,8 +39,8 @@ func (s *Store) DeleteQueues(ctx context.Context, queues []message.Queue) error 
 
 // Trim deletes a queue's records below offset to (Kafka's DeleteRecords) and returns the start offset, which may
 // already have been higher than to. Errors: ErrUnknownQueue, ErrOffsetOutOfRange if to is beyond the end.
-func (s *Store) Trim(ctx context.Context, q message.Queue, to message.Offset) (message.Offset, error) {
-	t := s.TrimAll(ctx, []TrimRequest{{q, to}})[0]
+func (x *Queues) Trim(ctx context.Context, q message.Queue, to message.Offset) (message.Offset, error) {
+	t := x.TrimAll(ctx, []TrimRequest{{q, to}})[0]
 	return t.Start, t.Err
 }
 
@@ -57,19 +57,19 @@ type TrimResult struct {
 }
 
 // TrimAll trims many queues with few commands. It returns one result per request, in order.
-func (s *Store) TrimAll(ctx context.Context, wanted []TrimRequest) []TrimResult {
+func (x *Queues) TrimAll(ctx context.Context, wanted []TrimRequest) []TrimResult {
 	out := make([]TrimResult, len(wanted))
 	var trims []state.NewStart
 	var indexes []int // index in out of each element of trims
 	for i, w := range wanted {
-		t, ok, err := s.planTrim(ctx, w, &out[i].Start)
+		t, ok, err := x.store.planTrim(ctx, w, &out[i].Start)
 		if out[i].Err = err; ok && err == nil {
 			trims, indexes = append(trims, t), append(indexes, i)
 		}
 	}
 	for len(trims) > 0 {
 		n := min(len(trims), trimsPerCommand)
-		results, err := s.trimAll(ctx, trims[:n])
+		results, err := x.store.trimAll(ctx, trims[:n])
 		for i, at := range indexes[:n] {
 			if err == nil {
 				out[at].Start, out[at].Err = results[i].Start, results[i].Err
@@ -118,9 +118,9 @@ func (s *Store) trimAll(ctx context.Context, starts []state.NewStart) (state.Tri
 	return runFor[state.Trimmed](ctx, s, &state.Trim{Starts: starts})
 }
 
-// Queues lists the queues that the shard holds, in order of topic id and number.
-func (s *Store) Queues() []message.Queue {
-	keys := s.machine.queueKeys()
+// List lists the queues that the shard holds, in order of topic id and number.
+func (x *Queues) List() []message.Queue {
+	keys := x.store.machine.queueKeys()
 	slices.SortFunc(keys, message.Queue.Compare)
 	return keys
 }
@@ -158,8 +158,8 @@ const sizesPerScan = 256
 
 // EachSize visits all queues in no particular order, except those that are moving into the shard. visit runs under the
 // store's lock: it must be fast and must not call the store.
-func (s *Store) EachSize(visit func(Size)) {
-	m := s.machine
+func (x *Queues) EachSize(visit func(Size)) {
+	m := x.store.machine
 	for from, more := uint32(0), true; more; {
 		m.mu.RLock()
 		from, more = m.state.Queues.Some(from, sizesPerScan, func(k message.Queue, q *state.Queue) {
@@ -188,11 +188,11 @@ const producersPerScan = 16 << 10
 
 // Producers lists the idempotent producers of each queue, sorted by ID, and omits queues that have none. It scans the
 // shard's producers in chunks, so a producer that is added or removed concurrently may or may not be listed.
-func (s *Store) Producers(queues []message.Queue) map[message.Queue][]Producer {
+func (x *Queues) Producers(queues []message.Queue) map[message.Queue][]Producer {
 	found := map[message.Queue][]Producer{}
-	wanted := s.machine.ids(queues)
+	wanted := x.store.machine.ids(queues)
 	for from, more := uint32(0), true; more; {
-		from, more = s.machine.someProducers(from, func(id state.ProducerKey, p *state.Producer) {
+		from, more = x.store.machine.someProducers(from, func(id state.ProducerKey, p *state.Producer) {
 			if k, ok := wanted[id.Queue]; ok {
 				found[k] = append(found[k], Producer{
 					ID: id.ID, Epoch: p.Epoch, LastSequence: p.LastSequence(), LastTime: p.Last, Transaction: p.Begun,

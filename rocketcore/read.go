@@ -134,7 +134,7 @@ func (s *Store) Read(ctx context.Context, q message.Queue, from message.Offset, 
 			return ReadResult{Next: from}, err
 		}
 		result := ReadResult{Next: from, Start: v.start, End: v.end, Stable: v.stable, Bytes: v.kept}
-		if from > v.end && s.MoveOf(q).Phase != NotMoving { // the other shard may have the offset
+		if from > v.end && s.Moves().Of(q).Phase != NotMoving { // the other shard may have the offset
 			return result, fmt.Errorf("offset %d of queue %s: %w", from, q, ErrMoving)
 		}
 		if from < v.start || from > v.end {

@@ -189,7 +189,7 @@ func TestLookup(t *testing.T) {
 			t.Errorf("%s: %v", p, err)
 		}
 	}
-	if _, err := s.Trim(testContext(t), q, 3); err != nil {
+	if _, err := s.Queues().Trim(testContext(t), q, 3); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := s.Search().Lookup(t.Context(), r.Batches[1].Position); !errors.Is(err, ErrNotFound) {

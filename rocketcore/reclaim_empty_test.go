@@ -54,15 +54,15 @@ func testPackingWithoutCommands(t *testing.T, empty bool) {
 		t.Fatalf("no segment without commands in %+v", s.Log().Segments())
 	}
 
-	_, err := s.Trim(ctx, trimmed, 2)
+	_, err := s.Queues().Trim(ctx, trimmed, 2)
 	must.OK(t, err)
 	for range 2 { // segments are packed up to the older of two checkpoints
 		mustAppend(t, s, Append{Queue: kept, Batch: batchOf(0, "kept")})
 		must.OK(t, s.Log().Checkpoint())
 	}
 	want := readAll(t, s, kept, 0)
-	must.OK(t, errors.Join(s.machine.index.Settle(ctx), s.Retain(ctx)))
-	if slices.ContainsFunc(s.Log().Segments(), unindexed) || s.LogBytes() > batchBytes {
+	must.OK(t, errors.Join(s.machine.index.Settle(ctx), s.Space().Retain(ctx)))
+	if slices.ContainsFunc(s.Log().Segments(), unindexed) || s.Space().LogBytes() > batchBytes {
 		t.Errorf("segments were not reclaimed: %+v", s.Log().Segments())
 	}
 	closeStore(t, s)

@@ -26,7 +26,7 @@ func TestSnapshotInvalidatesReclaimedSegmentNumbers(t *testing.T) {
 		n.openAll(t)
 		leader, late := n.leader(t), n.open(t, learner, nil)
 		must.OK(t, leader.Log().AddLearner(ctx, learner))
-		must.OK(t, leader.OpenQueues(ctx, []message.Queue{q}))
+		must.OK(t, leader.Queues().Open(ctx, []message.Queue{q}))
 		time.Sleep(10 * time.Second)
 		end := message.Offset(0)
 		fill := func(segments int64) {
@@ -45,10 +45,10 @@ func TestSnapshotInvalidatesReclaimedSegmentNumbers(t *testing.T) {
 				time.Sleep(time.Second)
 				must.OK(t, s.Log().Checkpoint())
 			}
-			must.OK(t, errors.Join(s.machine.index.Settle(ctx), s.Retain(ctx)))
+			must.OK(t, errors.Join(s.machine.index.Settle(ctx), s.Space().Retain(ctx)))
 		}
 		trim := func(s *Store) {
-			_, err := leader.Trim(ctx, q, end)
+			_, err := leader.Queues().Trim(ctx, q, end)
 			must.OK(t, err)
 			time.Sleep(time.Second)
 			reclaim(s)

@@ -57,8 +57,8 @@ const trimsPerCommand = 1024
 // Retain runs one round of retention immediately. The leader advances the start offsets of queues according to their
 // policies, and every replica frees segments with little or no retained data. Rounds also run automatically every
 // Options.RetentionInterval.
-func (s *Store) Retain(ctx context.Context) error {
-	return errors.Join(s.trimExpired(ctx), s.reclaimer.Free(), s.reclaimer.Pack(ctx))
+func (x *Space) Retain(ctx context.Context) error {
+	return errors.Join(x.store.trimExpired(ctx), x.store.reclaimer.Free(), x.store.reclaimer.Pack(ctx))
 }
 
 // trimExpired, on the leader, advances the start offsets of queues.
@@ -332,14 +332,14 @@ func (s *Store) keptBySize(v *view, limit int64) (message.Offset, error) {
 
 // Dropped estimates the bytes of deleted records in the log's closed files. They share files with retained records and
 // are freed together with them.
-func (s *Store) Dropped() int64 {
+func (x *Space) Dropped() int64 {
 	var closed int64
-	for _, g := range s.reader.Segments() {
+	for _, g := range x.store.reader.Segments() {
 		if g.Closed {
 			closed += g.Bytes
 		}
 	}
-	return max(closed-s.retainedBytes(), 0)
+	return max(closed-x.store.retainedBytes(), 0)
 }
 
 // retainedBytes returns the size of the batches that queues need from the log.

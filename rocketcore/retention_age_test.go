@@ -88,7 +88,7 @@ func TestRetentionByAge(t *testing.T) {
 		for i := range cases {
 			queues = append(queues, testQueue(1, int32(i)))
 		}
-		if err := s.OpenQueues(t.Context(), queues); err != nil {
+		if err := s.Queues().Open(t.Context(), queues); err != nil {
 			t.Fatal(err)
 		}
 		begin := s.Now()
@@ -102,7 +102,7 @@ func TestRetentionByAge(t *testing.T) {
 				clock.skipTo(begin+days*day.Milliseconds(), time.Sleep)
 			}
 			for range 2 { // the second round uses the hints of the first
-				if err := s.Retain(t.Context()); err != nil {
+				if err := s.Space().Retain(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -117,7 +117,7 @@ func TestRetentionByAge(t *testing.T) {
 			}
 		}
 		clock.skipTo(begin+13*day.Milliseconds(), time.Sleep)
-		if err := s.Retain(t.Context()); err != nil {
+		if err := s.Space().Retain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		for i, c := range cases {
@@ -165,7 +165,7 @@ func TestBackdatedRecordsExpireBySegment(t *testing.T) {
 			}
 			policy.SegmentBytes = c.batches * b.Bytes / int64(len(c.ages))
 			for range 2 {
-				if err := s.Retain(t.Context()); err != nil {
+				if err := s.Space().Retain(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -190,7 +190,7 @@ func TestRetentionIgnoresWrongLeaderClock(t *testing.T) {
 		openQueues(t, leader, q)
 		mustAppend(t, leader, sent{}.append(leader.Now(), q))
 		clocks[leader.cfg.Replica].step(365 * 24 * time.Hour)
-		if err := leader.Retain(t.Context()); err != nil {
+		if err := leader.Space().Retain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if b, err := leader.Bounds(q); err != nil || b.Start != 0 {
@@ -225,7 +225,7 @@ func TestRetentionBySize(t *testing.T) {
 			if err != nil || one == 0 {
 				t.Fatal(b, err)
 			}
-			if err := s.Retain(t.Context()); err != nil {
+			if err := s.Space().Retain(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			if b, err := s.Bounds(q); err != nil || b.Start != c.want || b.End != 10 {

@@ -60,7 +60,7 @@ func TestSegmentsAreReclaimed(t *testing.T) {
 	if _, _, err := s.Search().Lookup(t.Context(), first.Position); err != nil {
 		t.Fatalf("the batch that pins the first segment: %v", err)
 	}
-	if err := s.DeleteQueues(ctx, []message.Queue{b}); err != nil {
+	if err := s.Queues().Delete(ctx, []message.Queue{b}); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // the log retains the entries after its older checkpoint
@@ -99,7 +99,7 @@ func TestDiskFull(t *testing.T) {
 	if !errors.Is(err, ErrDiskFull) || err.Error() != want {
 		t.Errorf("%v", err)
 	}
-	if err := s.CommitOffsets(context.Background(), "g", []CommittedOffset{{Queue: q, Offset: 1}}); err != nil {
+	if err := s.Offsets().Commit(context.Background(), "g", []CommittedOffset{{Queue: q, Offset: 1}}); err != nil {
 		t.Errorf("progress must still be stored: %v", err)
 	}
 	full = nil
@@ -118,7 +118,7 @@ func retainAmong(t *testing.T, s *Store, noise message.Queue) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if err := s.Retain(t.Context()); err != nil {
+		if err := s.Space().Retain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -126,13 +126,13 @@ func writeMixed(t *testing.T, s *Store, rounds int, serial *int) {
 			must.OK(t, err)
 		}
 		end := TransactionEnd{ProducerID: producer, Commit: producer%2 == 0}
-		_, err := s.EndTransaction(ctx, end,
+		_, err := s.Transactions().End(ctx, end,
 			[]message.Queue{salvageQueues[0], testQueue(9, 0), salvageQueues[1], salvageQueues[2]})
 		must.OK(t, err)
-		half, err := s.Prepare(Preparation{Append: Append{Queue: salvageQueues[2], Batch: batchOf(1000, value())},
+		half, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: salvageQueues[2], Batch: batchOf(1000, value())},
 			Group: "g"}).Wait(ctx)
 		must.OK(t, err)
-		must.OK(t, s.Decide(ctx, half.Position, OutcomeCommit, message.Queue{}))
+		must.OK(t, s.HalfMessages().Decide(ctx, half.Position, OutcomeCommit, message.Queue{}))
 		<-time.After(600 * time.Millisecond) // virtual time: all callers run in a bubble
 	}
 	<-time.After(2 * time.Second) // virtual time: all callers run in a bubble

@@ -45,7 +45,7 @@ func TestIdleQueuesAreCheap(t *testing.T) {
 	if each > limit || each < 50 {
 		t.Errorf("an idle queue takes %d bytes", each)
 	}
-	if len(s.Queues()) != n {
+	if len(s.Queues().List()) != n {
 		t.Error("queues are missing")
 	}
 	runtime.KeepAlive(c)

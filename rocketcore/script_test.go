@@ -299,13 +299,13 @@ func (s *script) restart(lose bool) {
 
 func (s *script) state() string {
 	var out strings.Builder
-	for _, k := range s.store.Queues() {
+	for _, k := range s.store.Queues().List() {
 		b, _ := s.store.Bounds(k)
 		fmt.Fprintf(&out, "%d/%d: %d to %d, %d bytes, max time %d\n", k.Topic[0], k.Number, b.Start, b.End, b.Bytes,
 			b.MaxTime)
 	}
-	for _, g := range s.store.Groups() {
-		for _, p := range s.store.GroupOffsets(g) {
+	for _, g := range s.store.Offsets().Groups() {
+		for _, p := range s.store.Offsets().OfGroup(g) {
 			fmt.Fprintf(&out, "%s %d/%d: %d at %d", g, p.Queue.Topic[0], p.Queue.Number, p.Offset, p.CommitTime)
 			if p.Expires != 0 {
 				fmt.Fprintf(&out, " expires %d", p.Expires)
@@ -313,7 +313,7 @@ func (s *script) state() string {
 			out.WriteString("\n")
 		}
 	}
-	_ = s.store.States("", func(key string, value []byte) error {
+	_ = s.store.Records().Each("", func(key string, value []byte) error {
 		fmt.Fprintf(&out, "%s = %s\n", key, value)
 		return nil
 	})

@@ -7,27 +7,27 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
-// Slots is an immutable view of the coordinator slots that a shard serves. A new view replaces it whenever a slot is
-// closed or opened. A nil Slots holds every name.
-type Slots struct {
+// SlotView is an immutable view of the coordinator slots that a shard serves. A new view replaces it whenever a slot is
+// closed or opened. A nil SlotView holds every name.
+type SlotView struct {
 	table   state.Slots
 	current context.Context // done when the view is replaced
 	replace context.CancelFunc
 }
 
-func newSlots(table state.Slots) *Slots {
-	v := &Slots{table: table}
+func newSlotView(table state.Slots) *SlotView {
+	v := &SlotView{table: table}
 	v.current, v.replace = context.WithCancel(context.Background())
 	return v
 }
 
 // Holds reports whether the shard serves a group, transactional id or MQTT client id that the metadata assigns to it.
 // It is false while the name's slot moves, and after it has left.
-func (v *Slots) Holds(name string) bool { return v == nil || v.table.Holds(name) }
+func (v *SlotView) Holds(name string) bool { return v == nil || v.table.Holds(name) }
 
 // Epoch returns the coordinator epoch for a raft term. A write that is bound to it fails after a leader change, and
 // after the view is replaced. The epochs in which a name is served increase, also across shards.
-func (v *Slots) Epoch(term uint64) uint64 {
+func (v *SlotView) Epoch(term uint64) uint64 {
 	if v == nil {
 		return term
 	}
@@ -35,32 +35,32 @@ func (v *Slots) Epoch(term uint64) uint64 {
 }
 
 // Replaced is closed when the view is no longer current.
-func (v *Slots) Replaced() <-chan struct{} { return v.current.Done() }
+func (v *SlotView) Replaced() <-chan struct{} { return v.current.Done() }
 
 // publishSlots replaces the view if a slot was closed or opened. The caller holds mu.
 func (m *machine) publishSlots() {
 	if was := m.slots.Load(); was.table.Offset != m.state.Slots.Offset {
-		m.slots.Store(newSlots(m.state.Slots))
+		m.slots.Store(newSlotView(m.state.Slots))
 		was.replace()
 	}
 }
 
-// Slots returns the current view of the shard's slots, as applied on this replica.
-func (s *Store) Slots() *Slots { return s.machine.slots.Load() }
+// View returns the current view of the shard's slots, as applied on this replica.
+func (x *Slots) View() *SlotView { return x.store.machine.slots.Load() }
 
 // CoordinatorEpoch is Leadership for the commands that are bound to a coordinator epoch.
-func (s *Store) CoordinatorEpoch() (epoch uint64, leads bool) {
-	term, leads := s.Leadership()
-	return s.Slots().Epoch(term), leads
+func (x *Slots) CoordinatorEpoch() (epoch uint64, leads bool) {
+	term, leads := x.store.Leadership()
+	return x.View().Epoch(term), leads
 }
 
-// LeadSlots is Lead for a coordinator of the slots in a view. f gets the coordinator epoch, and LeadSlots also returns
+// Lead is Lead for a coordinator of the slots in a view. f gets the coordinator epoch, and LeadSlots also returns
 // when the view is replaced.
-func (s *Store) LeadSlots(ctx context.Context, v *Slots, f func(ctx context.Context, epoch uint64)) {
+func (x *Slots) Lead(ctx context.Context, v *SlotView, f func(ctx context.Context, epoch uint64)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(v.current, cancel)()
-	s.Lead(ctx, func(ctx context.Context, term uint64) { f(ctx, v.Epoch(term)) })
+	x.store.Lead(ctx, func(ctx context.Context, term uint64) { f(ctx, v.Epoch(term)) })
 }
 
 // SlotChange is a step of a move of coordinator slots.
@@ -79,12 +79,12 @@ const (
 	DropSlots  = state.DropSlots
 )
 
-// ChangeSlots stores a step of a move. Errors: ErrSlotMoved if the step is stale, and the log's errors.
-func (s *Store) ChangeSlots(ctx context.Context, c *SlotChange) error {
-	if err := s.admitToReserve(); err != nil && len(c.State) > 0 {
+// Change stores a step of a move. Errors: ErrSlotMoved if the step is stale, and the log's errors.
+func (x *Slots) Change(ctx context.Context, c *SlotChange) error {
+	if err := x.store.admitToReserve(); err != nil && len(c.State) > 0 {
 		return fmt.Errorf("import coordinator slots: %w", err)
 	}
-	if _, err := s.run(ctx, c); err != nil {
+	if _, err := x.store.run(ctx, c); err != nil {
 		return fmt.Errorf("change coordinator slots: %w", err)
 	}
 	return nil
@@ -93,22 +93,22 @@ func (s *Store) ChangeSlots(ctx context.Context, c *SlotChange) error {
 // slotChunkBytes limits the state in one command of an import.
 const slotChunkBytes = 512 << 10
 
-// SealSlots closes slots, and returns the steps that import their state into another shard.
-func (s *Store) SealSlots(ctx context.Context, count int32, slots []SlotEpoch) ([]*SlotChange, error) {
+// Seal closes slots, and returns the steps that import their state into another shard.
+func (x *Slots) Seal(ctx context.Context, count int32, slots []SlotEpoch) ([]*SlotChange, error) {
 	seal := &SlotChange{Action: CloseSlots, Count: count, Slots: slots}
-	if err := s.ChangeSlots(ctx, seal); err != nil {
+	if err := x.Change(ctx, seal); err != nil {
 		return nil, err
 	}
-	floor, leads := s.CoordinatorEpoch()
+	floor, leads := x.CoordinatorEpoch()
 	if !leads {
 		return nil, ErrNotLeader
 	}
-	s.machine.mu.RLock()
-	sealed := s.machine.state // stays intact if a snapshot replaces it
-	s.machine.mu.RUnlock()
+	x.store.machine.mu.RLock()
+	sealed := x.store.machine.state // stays intact if a snapshot replaces it
+	x.store.machine.mu.RUnlock()
 	var imports []*SlotChange
-	chunkBytes := min(slotChunkBytes, s.options.Log.CommandBytes/2)
-	for _, chunk := range sealed.ExportSlots(s.machine.mu.RLocker(), seal, chunkBytes) {
+	chunkBytes := min(slotChunkBytes, x.store.options.Log.CommandBytes/2)
+	for _, chunk := range sealed.ExportSlots(x.store.machine.mu.RLocker(), seal, chunkBytes) {
 		imports = append(imports,
 			&SlotChange{Action: CloseSlots, Count: count, Slots: slots, Floor: floor, State: chunk})
 	}

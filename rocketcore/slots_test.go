@@ -28,7 +28,7 @@ func slotKeys(name string) []string {
 }
 
 func recordKeys(s *Store) (keys []string) {
-	_ = s.States("", func(key string, _ []byte) error {
+	_ = s.Records().Each("", func(key string, _ []byte) error {
 		keys = append(keys, key)
 		return nil
 	})
@@ -41,69 +41,69 @@ func TestSlotMove(t *testing.T) {
 		targetConfig := testConfig(vfs.NewMemory())
 		source, target := openStore(t, testConfig(vfs.NewMemory())), openStore(t, targetConfig)
 		for epoch := uint64(1); epoch <= 6; epoch += 2 { // raises the source's coordinator epoch above the target's
-			must.OK(t, source.ChangeSlots(ctx, slotStep(CloseSlots, epoch)))
-			must.OK(t, source.ChangeSlots(ctx, slotStep(OpenSlots, epoch+1)))
+			must.OK(t, source.Slots().Change(ctx, slotStep(CloseSlots, epoch)))
+			must.OK(t, source.Slots().Change(ctx, slotStep(OpenSlots, epoch+1)))
 		}
-		before, _ := source.CoordinatorEpoch()
+		before, _ := source.Slots().CoordinatorEpoch()
 		c, stays := NewChange(before), append(slotKeys(staying), "mqtt.retained/"+moving)
 		for _, key := range slices.Concat(slotKeys(moving), stays) {
 			put := NewChange(0)
 			put.Put(key, []byte(strings.Repeat("v", source.options.Log.CommandBytes/5)))
-			must.OK(t, source.Coordinate(ctx, put))
+			must.OK(t, source.Records().Write(ctx, put))
 		}
 		offset := CommittedOffset{Queue: q, Offset: 5, LeaderEpoch: 2, Metadata: "m", Expires: -1}
 		c.Commit(moving, offset)
-		must.OK(t, source.Coordinate(ctx, c))
-		source.CommitLater(moving, CommittedOffset{Queue: q, Offset: 6})
-		source.CommitLater(staying, CommittedOffset{Queue: q, Offset: 9})
+		must.OK(t, source.Records().Write(ctx, c))
+		source.Offsets().CommitLater(moving, CommittedOffset{Queue: q, Offset: 6})
+		source.Offsets().CommitLater(staying, CommittedOffset{Queue: q, Offset: 9})
 
-		imports, err := source.SealSlots(ctx, 2, []SlotEpoch{{Number: 0, Epoch: 7}})
+		imports, err := source.Slots().Seal(ctx, 2, []SlotEpoch{{Number: 0, Epoch: 7}})
 		if err != nil || len(imports) < 3 {
 			t.Fatalf("%d chunks, %v", len(imports), err)
 		}
 		put := NewChange(0)
 		put.Put("kafka.group/"+moving, []byte("late"))
 		for name, tt := range map[string]struct{ got, want error }{
-			"previous epoch": {source.Coordinate(ctx, NewChange(before)), ErrNotLeader},
-			"record":         {source.Coordinate(ctx, put), ErrSlotMoved},
-			"commit":         {source.CommitOffsets(ctx, moving, []CommittedOffset{{Queue: q, Offset: 8}}), ErrSlotMoved},
-			"deletion":       {source.DeleteOffsets(ctx, moving, nil), ErrSlotMoved},
-			"flush":          {source.FlushOffsets(ctx), nil},
+			"previous epoch": {source.Records().Write(ctx, NewChange(before)), ErrNotLeader},
+			"record":         {source.Records().Write(ctx, put), ErrSlotMoved},
+			"commit":         {source.Offsets().Commit(ctx, moving, []CommittedOffset{{Queue: q, Offset: 8}}), ErrSlotMoved},
+			"deletion":       {source.Offsets().Delete(ctx, moving, nil), ErrSlotMoved},
+			"flush":          {source.Offsets().Flush(ctx), nil},
 		} {
 			if !errors.Is(tt.got, tt.want) {
 				t.Errorf("%s after the seal: %v, want %v", name, tt.got, tt.want)
 			}
 		}
-		left := source.WithdrawCommits(func(string, message.Queue) bool { return true })
+		left := source.Offsets().WithdrawCommits(func(string, message.Queue) bool { return true })
 		if len(left) != 1 || left[0].Group != moving || left[0].Offset.Offset != 6 {
 			t.Errorf("the buffer holds %+v, want the commit of the sealed group", left)
 		}
 
 		for _, step := range slices.Concat(imports, imports) {
-			must.OK(t, target.ChangeSlots(ctx, step))
+			must.OK(t, target.Slots().Change(ctx, step))
 		}
 		must.OK(t, target.Close())
 		target = openStore(t, targetConfig)
-		if target.Slots().Holds(moving) {
+		if target.Slots().View().Holds(moving) {
 			t.Error("a restart has opened the slot")
 		}
-		must.OK(t, target.ChangeSlots(ctx, slotStep(OpenSlots, 8)))
-		must.OK(t, source.ChangeSlots(ctx, slotStep(DropSlots, 8)))
-		if err := target.ChangeSlots(ctx, imports[0]); !errors.Is(err, ErrSlotMoved) || !target.Slots().Holds(moving) {
+		must.OK(t, target.Slots().Change(ctx, slotStep(OpenSlots, 8)))
+		must.OK(t, source.Slots().Change(ctx, slotStep(DropSlots, 8)))
+		if err := target.Slots().Change(ctx, imports[0]); !errors.Is(err, ErrSlotMoved) || !target.Slots().View().Holds(moving) {
 			t.Errorf("a late import: %v", err)
 		}
-		if after, _ := target.CoordinatorEpoch(); after <= before {
+		if after, _ := target.Slots().CoordinatorEpoch(); after <= before {
 			t.Errorf("the coordinator epoch went from %d to %d", before, after)
 		}
-		got, _ := target.CommittedOffset(moving, q)
+		got, _ := target.Offsets().Get(moving, q)
 		got.CommitTime, got.Number = 0, 0
 		if got != offset || !slices.Equal(recordKeys(target), slotKeys(moving)) {
 			t.Errorf("the target has %+v and %v", got, recordKeys(target))
 		}
 		slices.Sort(stays)
-		if _, kept := source.State("kafka.group/" + moving); kept || source.HasOffsets(moving) ||
-			!slices.Equal(recordKeys(source), stays) || fmt.Sprint(source.Groups()) != "[b]" {
-			t.Errorf("the source keeps %v and the groups %v", recordKeys(source), source.Groups())
+		if _, kept := source.Records().Get("kafka.group/" + moving); kept || source.Offsets().Has(moving) ||
+			!slices.Equal(recordKeys(source), stays) || fmt.Sprint(source.Offsets().Groups()) != "[b]" {
+			t.Errorf("the source keeps %v and the groups %v", recordKeys(source), source.Offsets().Groups())
 		}
 	})
 }

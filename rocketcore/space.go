@@ -78,11 +78,11 @@ func (s *Store) onlyTombstones(q message.Queue, parts []Part) bool {
 // Relieve frees disk space without waiting for the usual intervals. It starts retention and compaction in the
 // background, and drops or packs a bounded part of the log. more reports that another call would free more. It never
 // waits for a command to commit, so it also works while the log is waiting for space.
-func (s *Store) Relieve(ctx context.Context) (more bool, err error) {
-	s.retainNow.Notify()
-	s.tiering.wake.Notify()
-	s.compaction.hurry()
-	return s.reclaim(ctx)
+func (x *Space) Relieve(ctx context.Context) (more bool, err error) {
+	x.store.retainNow.Notify()
+	x.store.tiering.wake.Notify()
+	x.store.compaction.hurry()
+	return x.store.reclaim(ctx)
 }
 
 // reclaim frees the segments, and the parts of segments and packs, that are no longer needed.
@@ -98,7 +98,7 @@ func (s *Store) reclaim(ctx context.Context) (more bool, err error) {
 }
 
 // DiskBytes is the size of the shard's segments, packs and compacted files.
-func (s *Store) DiskBytes() int64 { return s.log.StoredBytes() }
+func (x *Space) DiskBytes() int64 { return x.store.log.StoredBytes() }
 
 // Usage is the disk space that a queue needs.
 type Usage struct {
@@ -111,18 +111,18 @@ type Usage struct {
 const delayedSample = 4096
 
 // Usage lists the queues that are not empty, in no order.
-func (s *Store) Usage(ctx context.Context) (all []Usage) {
+func (x *Space) Usage(ctx context.Context) (all []Usage) {
 	var sampled, bytes int64
-	if s.Pending() > 0 {
+	if x.store.Timers().Pending() > 0 {
 		// An error only makes the sample smaller.
-		_ = s.eachHidden(ctx, 0, s.timerFloor(), func(h *index.Hidden) bool {
+		_ = x.store.eachHidden(ctx, 0, x.store.timerFloor(), func(h *index.Hidden) bool {
 			if h.Due != state.PreparedDue {
 				sampled, bytes = sampled+1, bytes+int64(h.Size)
 			}
 			return sampled < delayedSample
 		})
 	}
-	m := s.machine
+	m := x.store.machine
 	for from, more := uint32(0), true; more; {
 		m.mu.RLock()
 		from, more = m.state.Queues.Some(from, sizesPerScan, func(k message.Queue, q *state.Queue) {

@@ -109,14 +109,14 @@ func (d *smallDisk) compactOnce(q message.Queue) {
 		d.put(q, "last=2")
 		must.OK(d.t, d.log.Checkpoint())
 	}
-	must.OK(d.t, d.Retain(d.t.Context()))
+	must.OK(d.t, d.Space().Retain(d.t.Context()))
 }
 
 // relieve simulates one minute of the node's response to disk pressure.
 func (d *smallDisk) relieve() diskspace.Level {
 	for range 60 {
 		if d.monitor.Refresh().Level > diskspace.Normal {
-			_, _ = d.Relieve(d.t.Context()) // the disk level shows the result
+			_, _ = d.Space().Relieve(d.t.Context()) // the disk level shows the result
 		}
 		d.sleep(time.Second)
 	}
@@ -175,7 +175,7 @@ func TestFullDiskRecovers(t *testing.T) {
 		"deleted topic behind one that is kept": func(d *smallDisk) {
 			d.write("kept", 650, 650, kept)
 			d.write("deleted", 150, 150, deleted)
-			must.OK(d.t, d.DeleteQueues(d.t.Context(), []message.Queue{deleted}))
+			must.OK(d.t, d.Queues().Delete(d.t.Context(), []message.Queue{deleted}))
 			delete(d.newest, deleted)
 		},
 	}
@@ -256,15 +256,15 @@ func TestWritesAcceptedByDiskLevel(t *testing.T) {
 			{"null value in a topic that is not compacted", diskspace.Full, produce(plain, "a-")},
 			{"tombstones", diskspace.Critical, produce(table, "a-", "b-")},
 			{"offset commit", diskspace.Critical, func() error {
-				return d.CommitOffsets(t.Context(), "g", []CommittedOffset{{Queue: plain, Offset: 1}})
+				return d.Offsets().Commit(t.Context(), "g", []CommittedOffset{{Queue: plain, Offset: 1}})
 			}},
 			{"offset commit of a coordinator", diskspace.Critical, func() error {
 				c := NewChange(0)
 				c.Commit("g", CommittedOffset{Queue: plain, Offset: 2})
-				return d.Coordinate(t.Context(), c)
+				return d.Records().Write(t.Context(), c)
 			}},
 			{"deletion of records", diskspace.Critical + 1, func() error {
-				_, err := d.Trim(t.Context(), plain, 1)
+				_, err := d.Queues().Trim(t.Context(), plain, 1)
 				return err
 			}},
 		}

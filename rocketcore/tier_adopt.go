@@ -69,7 +69,7 @@ func (x *Tiers) AdoptRanges(ctx context.Context, q message.Queue, start message.
 		}
 		rest = rest[n:]
 	}
-	_, err := s.Trim(ctx, q, min(start, ranges[len(ranges)-1].To))
+	_, err := s.Queues().Trim(ctx, q, min(start, ranges[len(ranges)-1].To))
 	return err
 }
 

@@ -138,7 +138,7 @@ func TestScrubReportsLossUntilTrim(t *testing.T) {
 				if !errors.Is(err, ErrRemote) || !strings.Contains(err.Error(), fmt.Sprint("offsets ", r.From)) {
 					w.Errorf("read: %v", err)
 				}
-				_, err = s.Trim(w.Context(), q, found[0].To)
+				_, err = s.Queues().Trim(w.Context(), q, found[0].To)
 				must.OK(w, err)
 				if left := s.Tiers().Damage(); len(left) > 0 {
 					w.Errorf("after the trim: %+v", left)
@@ -225,9 +225,9 @@ func TestRewritingErasesDeletedRecords(t *testing.T) {
 		w.offload(source)
 		target := w.open(vfs.NewMemory(), trimmed)
 		must.OK(w, target.Tiers().AdoptRanges(w.Context(), trimmed, 0, w.ranges(source, trimmed)))
-		must.OK(w, source.DeleteQueues(w.Context(), []message.Queue{deleted}))
+		must.OK(w, source.Queues().Delete(w.Context(), []message.Queue{deleted}))
 		for _, s := range []*Store{source, target} {
-			_, err := s.Trim(w.Context(), trimmed, 3)
+			_, err := s.Queues().Trim(w.Context(), trimmed, 3)
 			must.OK(w, err)
 			got, err := s.Read(w.Context(), trimmed, 5, ReadOptions{MinOne: true})
 			must.OK(w, err)
@@ -310,7 +310,7 @@ func TestRewritingCopiesRecordAtMostTwice(t *testing.T) {
 		}
 		uploaded := stored()
 		for _, q := range queues {
-			must.OK(w, s.DeleteQueues(w.Context(), []message.Queue{q}))
+			must.OK(w, s.Queues().Delete(w.Context(), []message.Queue{q}))
 			w.rewrite(s, wastefulObject)
 		}
 		if share := float64(stored()-uploaded) / float64(uploaded); share < 1 || share > 2 {

@@ -73,7 +73,7 @@ func TestRetentionFreesDiskDuringOutage(t *testing.T) {
 		w.fill(s, q, 400)
 		bubble.Sleep(62 * time.Second)
 		want, began := w.fill(s, q, 1), time.Now()
-		must.OK(w, s.Retain(w.Context()))
+		must.OK(w, s.Space().Retain(w.Context()))
 		w.freeLog(s)
 		w.wantRecords(s, q, want)
 		if time.Since(began) > time.Second || s.reader.Segments()[0].Sequence < 4 {
@@ -115,7 +115,7 @@ func TestNewLeaderContinuesAtTieredEnd(t *testing.T) {
 			w.Errorf("a repeated range and one of an old term: %v, %+v", err, w.tiers(s, q))
 		}
 		w.offload(s)
-		must.OK(w, s.Retain(w.Context()))
+		must.OK(w, s.Space().Retain(w.Context()))
 		w.wantRecords(s, q, want)
 		if w.bucket.Requests("put") != uploaded+1 {
 			w.Errorf("the new leader made %d uploads, want 1", w.bucket.Requests("put")-uploaded)
@@ -135,8 +135,8 @@ func TestNewReplicaCopiesNoHistory(t *testing.T) {
 		joined := n.open(w.T, 2, nil)
 		must.OK(w, leader.Log().AddLearner(w.Context(), 2))
 		must.OK(w, joined.Log().AwaitApplied(w.Context(), leader.Log().Applied()))
-		if joined.LogBytes() > 300<<10 || joined.machine.Hash() != leader.machine.Hash() {
-			w.Errorf("the new replica has %d bytes of 1.5 MiB, or another state", joined.LogBytes())
+		if joined.Space().LogBytes() > 300<<10 || joined.machine.Hash() != leader.machine.Hash() {
+			w.Errorf("the new replica has %d bytes of 1.5 MiB, or another state", joined.Space().LogBytes())
 		}
 		w.wantRecords(joined, q, want)
 	})
@@ -196,7 +196,7 @@ func TestOutageAffectsOnlyRemoteReads(t *testing.T) {
 		_, _, storedAt := s.Search().StoredAt(ctx, q, 5)
 		_, _, _, term := s.Search().OffsetAtTerm(ctx, q, 1)
 		offset, _, search := s.Search().OffsetAtStoreTime(ctx, q, since)
-		_, trim := s.Trim(ctx, q, 1)
+		_, trim := s.Queues().Trim(ctx, q, 1)
 		must.OK(w, errors.Join(resolve, storedAt, term, search, trim))
 		if got := readAll(w, s, q, offset); !slices.Equal(got, recent) || time.Since(began) > time.Second {
 			w.Errorf("read %d recent records after %s", len(got), time.Since(began))
@@ -218,7 +218,7 @@ func TestRemoteRedeliveryDelaysNoNewRecord(t *testing.T) {
 		q, loaded := testQueue(1, 0), notify.NewSignal()
 		s := w.open(vfs.NewMemory(), q)
 		acquire := func() (Acquired, error) {
-			p, err := s.Acquire(w.Context(), &Acquisition{
+			p, err := s.Leases().Acquire(w.Context(), &Acquisition{
 				Group: "g", Queue: q, Holder: 1, For: time.Hour, Records: 10, MaxDeliveries: 5, Limit: 10,
 				Loaded: loaded,
 				Take:   func(*Found, *message.Record, *message.Attributes, message.Offset, int) Choice { return Take },

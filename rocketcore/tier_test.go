@@ -138,7 +138,7 @@ func (h *mixedHistory) write(t *testing.T, s *Store, r *rand.Rand, steps int) {
 	sequences := map[[2]int64]int32{}
 	producers := int64(len(h.positions))
 	end := func(producer int64) {
-		_, err := s.EndTransaction(t.Context(), TransactionEnd{ProducerID: producer, Commit: r.IntN(2) == 0}, h.queues)
+		_, err := s.Transactions().End(t.Context(), TransactionEnd{ProducerID: producer, Commit: r.IntN(2) == 0}, h.queues)
 		must.OK(t, err)
 	}
 	for range steps {
@@ -160,8 +160,8 @@ func (h *mixedHistory) write(t *testing.T, s *Store, r *rand.Rand, steps int) {
 			a.Due = s.Now() + int64(1+r.IntN(200))
 			at, err = s.Append(a).Wait(t.Context())
 		case 1:
-			at, err = s.Prepare(Preparation{Append: a, Group: "g"}).Wait(t.Context())
-			must.OK(t, s.Decide(t.Context(), at.Position, Outcome(1+r.IntN(3)), h.queues[0]))
+			at, err = s.HalfMessages().Prepare(Preparation{Append: a, Group: "g"}).Wait(t.Context())
+			must.OK(t, s.HalfMessages().Decide(t.Context(), at.Position, Outcome(1+r.IntN(3)), h.queues[0]))
 		case 2, 3:
 			key := [2]int64{producer, int64(q.Number)}
 			at, err = appendVerified(t, s, q, transactional(producer, 0, sequences[key], "x", "y"))
@@ -278,7 +278,7 @@ func TestTieringChangesNoResult(t *testing.T) {
 				closeStore(w, s)
 				s = w.open(fs)
 			}
-			_, err := s.Trim(w.Context(), h.queues[1], 17)
+			_, err := s.Queues().Trim(w.Context(), h.queues[1], 17)
 			must.OK(w, err)
 			want := h.answers(w.T, s)
 
@@ -390,23 +390,23 @@ func TestRetentionCoversBothTiers(t *testing.T) {
 		all := objects()
 		w.fail("", objectstore.Behavior{Hang: true})
 		w.set(RetentionPolicy{MaxAge: 30 * time.Second, Tier: evictAll})
-		must.OK(w, s.Retain(w.Context()))
+		must.OK(w, s.Space().Retain(w.Context()))
 		w.bucket.Inject(nil)
 		w.wantRecords(s, q, want)
 		if objects() != all/2 {
 			w.Errorf("%d of %d objects are left, want half", objects(), all)
 		}
 		w.set(RetentionPolicy{MaxBytes: 40 << 10, Tier: evictAll})
-		must.OK(w, s.Retain(w.Context()))
+		must.OK(w, s.Space().Retain(w.Context()))
 		b, _ := s.Bounds(q)
 		w.wantRecords(s, q, want[b.Start-100:])
 		if b.Bytes < 40<<10 || b.Bytes > 40<<10+testObjectBytes+2048 {
 			w.Errorf("size retention left %+v", b)
 		}
-		_, err := s.Trim(w.Context(), q, 195)
+		_, err := s.Queues().Trim(w.Context(), q, 195)
 		must.OK(w, err)
 		w.wantRecords(s, q, want[95:])
-		must.OK(w, s.DeleteQueues(w.Context(), []message.Queue{q}))
+		must.OK(w, s.Queues().Delete(w.Context(), []message.Queue{q}))
 		if objects() != 0 {
 			w.Errorf("a deleted queue keeps %d objects", objects())
 		}

@@ -71,7 +71,7 @@ func newTimerModel(t *testing.T, seed uint64, sleep func(time.Duration)) *timerM
 	w.cfg.Options.Log.SegmentBytes, w.cfg.Options.Log.CheckpointBytes = 64<<10, 24<<10
 	w.cfg.Options.Log.Now, w.cfg.Options.TimerWheel = w.clock.now, 8+w.r.IntN(64)
 	w.open()
-	if err := w.s.OpenQueues(t.Context(), w.queues); err != nil {
+	if err := w.s.Queues().Open(t.Context(), w.queues); err != nil {
 		t.Fatal(err)
 	}
 	return w
@@ -173,7 +173,7 @@ func (w *timerModel) takeOut(deliver bool) {
 		return
 	}
 	x := w.timers[keys[w.r.IntN(len(keys))]]
-	found, err := w.s.Delayed(w.t.Context(),
+	found, err := w.s.Timers().List(w.t.Context(),
 		DelayedOptions{From: x.due, Until: x.due, IDHash: &x.mark, Queues: []message.Queue{x.queue}})
 	if err != nil || len(found) > 1 {
 		w.t.Fatalf("found %+v, %v", found, err)
@@ -188,13 +188,13 @@ func (w *timerModel) takeOut(deliver bool) {
 	if x.recalled || x.early {
 		w.t.Fatalf("%+v is still listed", x)
 	}
-	if f, err := w.s.ReadDelayed(context.Background(), found[0]); err != nil || f.Count != 1 ||
+	if f, err := w.s.Timers().Read(context.Background(), found[0]); err != nil || f.Count != 1 ||
 		w.timers[valueOf(w.t, f.Batch)] != x {
 		w.t.Fatalf("read %+v, %v", f, err)
 	}
-	act := w.s.Recall
+	act := w.s.Timers().Recall
 	if deliver {
-		act = w.s.DeliverNow
+		act = w.s.Timers().DeliverNow
 	}
 	if w.r.IntN(4) == 0 {
 		w.sleep(time.Duration(w.r.IntN(1500)) * time.Millisecond)
@@ -277,7 +277,7 @@ func (w *timerModel) check(all bool) {
 			}
 		}
 	}
-	if got := w.s.Pending(); got != waiting {
+	if got := w.s.Timers().Pending(); got != waiting {
 		w.t.Fatalf("%d are said to wait, want %d", got, waiting)
 	}
 }

@@ -32,7 +32,7 @@ type PreparedMessage struct {
 // ErrTooManyPrepared. The message is stored once and is invisible to readers of its queue. The result of Wait has no
 // BaseOffset, but has the message's number and the position to pass to Decide. A batch of an idempotent producer, or
 // one with a due time, cannot be a transactional message.
-func (s *Store) Prepare(p Preparation) *Pending {
+func (x *HalfMessages) Prepare(p Preparation) *Pending {
 	fail := func(err error) *Pending { return &Pending{queue: p.Queue, err: err} }
 	if p.Parts != nil || p.Due != 0 {
 		return fail(fmt.Errorf("a transactional message cannot have a due time: %w", ErrInvalidBatch))
@@ -41,7 +41,7 @@ func (s *Store) Prepare(p Preparation) *Pending {
 		return fail(fmt.Errorf("producer group name of %d bytes: %w", len(p.Group), ErrTooLarge))
 	}
 	part := [1]Part{{Batch: p.Batch, Attributes: p.Attributes, TagHash: p.TagHash, HasTagHash: p.HasTagHash}}
-	if _, err := s.checkAppend(&Append{}, part[:], state.PrepareBytes(p.Group)); err != nil {
+	if _, err := x.store.checkAppend(&Append{}, part[:], state.PrepareBytes(p.Group)); err != nil {
 		return fail(err)
 	}
 	if p.Batch.ProducerID() >= 0 {
@@ -49,10 +49,10 @@ func (s *Store) Prepare(p Preparation) *Pending {
 			ErrInvalidBatch))
 	}
 	c := state.Propose(&state.Prepare{
-		Group: p.Group, Immunity: max(p.Immunity, 0).Milliseconds(), Limit: uint32(s.preparedLimit(p.Group)),
+		Group: p.Group, Immunity: max(p.Immunity, 0).Milliseconds(), Limit: uint32(x.store.preparedLimit(p.Group)),
 		Append: p.command(&part[0]),
 	})
-	return s.pending(s.propose(c), p.Queue)
+	return x.store.pending(x.store.propose(c), p.Queue)
 }
 
 // preparedLimit returns the number of undecided messages in the shard at which a producer group is rejected. The last
@@ -67,27 +67,27 @@ func (s *Store) preparedLimit(group string) int {
 	return limit
 }
 
-// Prepared returns an undecided transactional message. Errors: a *DecidedError if a decision is recorded, otherwise
+// Get returns an undecided transactional message. Errors: a *DecidedError if a decision is recorded, otherwise
 // ErrNotPrepared.
-func (s *Store) Prepared(at message.Position) (PreparedMessage, error) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	if h, ok := s.machine.state.Prepared.Get(at); ok {
+func (x *HalfMessages) Get(at message.Position) (PreparedMessage, error) {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	if h, ok := x.store.machine.state.Prepared.Get(at); ok {
 		return PreparedMessage{at, h}, nil
 	}
-	if o := s.machine.state.Prepared.Outcome(at); o != state.Undecided {
+	if o := x.store.machine.state.Prepared.Outcome(at); o != state.Undecided {
 		return PreparedMessage{}, &DecidedError{Position: at, Outcome: o}
 	}
 	return PreparedMessage{}, fmt.Errorf("position %s: %w", at, ErrNotPrepared)
 }
 
-// PreparedMessages lists up to limit undecided transactional messages after a position, in order. Position 0 lists from
+// List lists up to limit undecided transactional messages after a position, in order. Position 0 lists from
 // the beginning.
-func (s *Store) PreparedMessages(after message.Position, limit int) []PreparedMessage {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
+func (x *HalfMessages) List(after message.Position, limit int) []PreparedMessage {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
 	var out []PreparedMessage
-	for at, h := range s.machine.state.Prepared.All() {
+	for at, h := range x.store.machine.state.Prepared.All() {
 		if at > after {
 			if len(out) == limit {
 				break
@@ -98,23 +98,23 @@ func (s *Store) PreparedMessages(after message.Position, limit int) []PreparedMe
 	return out
 }
 
-// PreparedCount returns the number of undecided transactional messages.
-func (s *Store) PreparedCount() int {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	return s.machine.state.Prepared.Len()
+// Count returns the number of undecided transactional messages.
+func (x *HalfMessages) Count() int {
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	return x.store.machine.state.Prepared.Len()
 }
 
-// ReadPrepared reads the batch of an undecided transactional message. Its BaseOffset is -1.
-func (s *Store) ReadPrepared(ctx context.Context, h PreparedMessage) (Found, error) {
-	v, err := s.machine.view(h.Key)
+// Read reads the batch of an undecided transactional message. Its BaseOffset is -1.
+func (x *HalfMessages) Read(ctx context.Context, h PreparedMessage) (Found, error) {
+	v, err := x.store.machine.view(h.Key)
 	if err == nil && v.id != h.Queue {
 		err = fmt.Errorf("queue %s: %w", h.Key, ErrUnknownQueue)
 	}
 	if err != nil {
 		return Found{}, err
 	}
-	leaf, ok := s.machine.index.LeafAt(h.Position.Index())
+	leaf, ok := x.store.machine.index.LeafAt(h.Position.Index())
 	if !ok {
 		return Found{}, fmt.Errorf("the segment of the transactional message at %s: %w", h.Position, ErrCorrupt)
 	}
@@ -123,10 +123,10 @@ func (s *Store) ReadPrepared(ctx context.Context, h PreparedMessage) (Found, err
 		MaxTime: h.Prepared,
 		Tag:     h.Tag, HasTag: h.HasTag,
 	}}
-	if err := s.resolveHidden(&p, state.HiddenKey{Due: state.PreparedDue, At: uint64(h.Position)}); err != nil {
+	if err := x.store.resolveHidden(&p, state.HiddenKey{Due: state.PreparedDue, At: uint64(h.Position)}); err != nil {
 		return Found{}, fmt.Errorf("the transactional message at %s: %w", h.Position, err)
 	}
-	l := loader{store: s, view: &v}
+	l := loader{store: x.store, view: &v}
 	out, err := l.loadTogether(ctx, []batchLocation{p}, nil)
 	if err != nil {
 		return Found{}, err
@@ -139,13 +139,13 @@ const checksPerCommand = 1024
 
 // DueChecks lists up to limit transactional messages whose status check is due; interval is the time between checks.
 // age is the age of the oldest undecided message, or 0 if there is none. It scans all undecided messages.
-func (s *Store) DueChecks(interval time.Duration, limit int) (due []PreparedMessage, age time.Duration) {
-	now := s.Now()
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	positions, oldest := s.machine.state.Prepared.Due(now, interval.Milliseconds(), limit)
+func (x *HalfMessages) DueChecks(interval time.Duration, limit int) (due []PreparedMessage, age time.Duration) {
+	now := x.store.Now()
+	x.store.machine.mu.RLock()
+	defer x.store.machine.mu.RUnlock()
+	positions, oldest := x.store.machine.state.Prepared.Due(now, interval.Milliseconds(), limit)
 	for _, at := range positions {
-		if h, _ := s.machine.state.Prepared.Get(at); s.machine.state.Moves.Of(h.Key).Phase == NotMoving {
+		if h, _ := x.store.machine.state.Prepared.Get(at); x.store.machine.state.Moves.Of(h.Key).Phase == NotMoving {
 			due = append(due, PreparedMessage{at, h})
 		}
 	}
@@ -155,17 +155,17 @@ func (s *Store) DueChecks(interval time.Duration, limit int) (due []PreparedMess
 	return due, age
 }
 
-// CheckPrepared increments the check count of transactional messages in the log, so that the count survives restarts
+// Check increments the check count of transactional messages in the log, so that the count survives restarts
 // and leader changes. It returns the messages for which the caller should send a status check; the others were decided
 // in the meantime.
-func (s *Store) CheckPrepared(ctx context.Context, messages []PreparedMessage) ([]PreparedMessage, error) {
+func (x *HalfMessages) Check(ctx context.Context, messages []PreparedMessage) ([]PreparedMessage, error) {
 	var toCheck []PreparedMessage
 	for part := range slices.Chunk(messages, checksPerCommand) {
 		at := make([]message.Position, len(part))
 		for i := range part {
 			at[i] = part[i].Position
 		}
-		counts, err := runFor[[]int](ctx, s, &state.CheckPrepared{Positions: at})
+		counts, err := runFor[[]int](ctx, x.store, &state.CheckPrepared{Positions: at})
 		if err != nil {
 			return toCheck, fmt.Errorf("check %d transactional messages: %w", len(part), err)
 		}
@@ -186,20 +186,20 @@ func (s *Store) CheckPrepared(ctx context.Context, messages []PreparedMessage) (
 // Errors: a *DecidedError if the message has a different decision; ErrNotPrepared if the position has neither an
 // undecided message nor a recorded decision; ErrUnknownQueue for a discard to a queue that this shard does not hold;
 // the log's errors.
-func (s *Store) Decide(ctx context.Context, at message.Position, o Outcome, to message.Queue) error {
-	h, err := s.Prepared(at)
+func (x *HalfMessages) Decide(ctx context.Context, at message.Position, o Outcome, to message.Queue) error {
+	h, err := x.Get(at)
 	if errors.Is(err, ErrNotPrepared) { // a new leader may not have applied it yet
-		if err := s.Barrier(ctx); err != nil {
+		if err := x.store.Barrier(ctx); err != nil {
 			return err
 		}
-		h, err = s.Prepared(at)
+		h, err = x.Get(at)
 	}
 	if err != nil {
 		return sameDecision(err, o)
 	}
 	d := state.Decide{Outcome: o, Queues: []state.QueueID{{Key: h.Key, ID: h.Queue}}}
 	if o == OutcomeDiscard {
-		v, err := s.machine.view(to)
+		v, err := x.store.machine.view(to)
 		if err != nil {
 			return err
 		}
@@ -208,7 +208,7 @@ func (s *Store) Decide(ctx context.Context, at message.Position, o Outcome, to m
 	d.Batches = []state.HiddenBatch{{
 		Due: state.PreparedDue, At: uint64(at), Count: h.Count, Size: h.Size, Tag: h.Tag, HasTag: h.HasTag,
 	}}
-	verdicts, err := runFor[state.Decisions](ctx, s, &d)
+	verdicts, err := runFor[state.Decisions](ctx, x.store, &d)
 	if err != nil {
 		return fmt.Errorf("%s the transactional message at %s: %w", o, at, err)
 	}

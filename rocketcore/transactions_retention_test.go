@@ -21,7 +21,7 @@ func TestRetentionKeepsHalfMessages(t *testing.T) {
 		openQueues(t, s, q, noise)
 		prepare := func(value string) message.Position {
 			t.Helper()
-			at, err := s.Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), value)}, Group: "g"}).
+			at, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), value)}, Group: "g"}).
 				Wait(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -30,7 +30,7 @@ func TestRetentionKeepsHalfMessages(t *testing.T) {
 		}
 		decide := func(at message.Position, o Outcome) {
 			t.Helper()
-			if err := s.Decide(t.Context(), at, o, message.Queue{}); err != nil {
+			if err := s.HalfMessages().Decide(t.Context(), at, o, message.Queue{}); err != nil {
 				t.Fatal(err)
 			}
 		}

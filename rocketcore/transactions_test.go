@@ -190,23 +190,23 @@ func (w *halfWorld) verify() {
 	for _, h := range w.prepared {
 		if h.outcome == state.Undecided && !h.gone {
 			want[h.at] = h.checks
-			got, err := w.store.Prepared(h.at)
+			got, err := w.store.HalfMessages().Get(h.at)
 			if err != nil {
 				w.t.Fatalf("transactional message %q: %v", h.value, err)
 			}
-			f, err := w.store.ReadPrepared(context.Background(), got)
+			f, err := w.store.HalfMessages().Read(context.Background(), got)
 			if err != nil || f.BaseOffset != -1 || f.Queue != h.queue || f.Prepared != h.at || f.Position != h.at {
 				w.t.Fatalf("transactional message %q: %+v %v", h.value, f, err)
 			}
 			if records, err := w.store.Decoder().Records(&f); err != nil || string(records[0].Value) != h.value {
 				w.t.Fatalf("transactional message %q holds %v, %v", h.value, records, err)
 			}
-		} else if _, err := w.store.Prepared(h.at); err == nil {
+		} else if _, err := w.store.HalfMessages().Get(h.at); err == nil {
 			w.t.Fatalf("%q, %s, waits", h.value, h.outcome)
 		}
 	}
 	got := map[message.Position]int{}
-	for _, h := range w.store.PreparedMessages(0, 1000) {
+	for _, h := range w.store.HalfMessages().List(0, 1000) {
 		got[h.Position] = h.Checks
 	}
 	if !maps.Equal(got, want) {
@@ -348,21 +348,21 @@ func TestHalfMessageIsWrittenOnce(t *testing.T) {
 	written := func(send func(s *Store)) int64 {
 		s := openStore(t, testConfig(vfs.NewMemory()))
 		openQueues(t, s, q)
-		before := s.LogBytes()
+		before := s.Space().LogBytes()
 		for range 200 {
 			send(s)
 		}
 		if got := len(valuesOf(t, s, q)); got != 200 {
 			t.Fatalf("%d messages are visible, want 200", got)
 		}
-		return s.LogBytes() - before
+		return s.Space().LogBytes() - before
 	}
 	plain := written(func(s *Store) { mustAppend(t, s, Append{Queue: q, Batch: batchOf(s.Now(), value)}) })
 	half := written(func(s *Store) {
-		at, err := s.Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), value)}, Group: "producers"}).
+		at, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), value)}, Group: "producers"}).
 			Wait(t.Context())
 		if err == nil {
-			err = s.Decide(t.Context(), at.Position, OutcomeCommit, message.Queue{})
+			err = s.HalfMessages().Decide(t.Context(), at.Position, OutcomeCommit, message.Queue{})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -381,7 +381,7 @@ func TestDecideTwice(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
 	openQueues(t, s, q, discardQueue)
 	prepare := func() message.Position {
-		at, err := s.Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "v")}, Group: "g"}).Wait(ctx)
+		at, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "v")}, Group: "g"}).Wait(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -389,20 +389,20 @@ func TestDecideTwice(t *testing.T) {
 	}
 	for _, first := range []Outcome{OutcomeCommit, OutcomeRollback, OutcomeDiscard} {
 		at := prepare()
-		if err := s.Decide(ctx, at, first, discardQueue); err != nil {
+		if err := s.HalfMessages().Decide(ctx, at, first, discardQueue); err != nil {
 			t.Fatal(first, err)
 		}
 		for _, second := range []Outcome{OutcomeCommit, OutcomeRollback, OutcomeDiscard} {
-			if err := s.Decide(ctx, at, second, discardQueue); first == second && err != nil ||
+			if err := s.HalfMessages().Decide(ctx, at, second, discardQueue); first == second && err != nil ||
 				first != second && !errors.Is(err, ErrDecided) {
 				t.Errorf("%s after %s: %v", second, first, err)
 			}
 		}
 	}
-	if err := s.Decide(ctx, 77<<20, OutcomeCommit, q); !errors.Is(err, ErrNotPrepared) {
+	if err := s.HalfMessages().Decide(ctx, 77<<20, OutcomeCommit, q); !errors.Is(err, ErrNotPrepared) {
 		t.Errorf("decided about nothing: %v", err)
 	}
-	if err := s.Decide(ctx, prepare(), OutcomeDiscard, testQueue(8, 8)); !errors.Is(err, ErrUnknownQueue) {
+	if err := s.HalfMessages().Decide(ctx, prepare(), OutcomeDiscard, testQueue(8, 8)); !errors.Is(err, ErrUnknownQueue) {
 		t.Errorf("discarded to an unknown queue: %v", err)
 	}
 	if got := valuesOf(t, s, q); len(got) != 1 {

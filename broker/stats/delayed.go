@@ -61,7 +61,7 @@ func (q DueQuery) count(ctx context.Context, store *rocketcore.Store, queues []m
 	counts := make([]int64, q.Buckets)
 	o := rocketcore.DelayedOptions{Queues: queues, Until: q.From + q.Step*int64(q.Buckets) - 1}
 	for seen := 0; seen < maxCountedDelayed; {
-		list, err := store.Delayed(ctx, o)
+		list, err := store.Timers().List(ctx, o)
 		if err != nil || len(list) == 0 {
 			return DueCounts{Counts: counts}, err
 		}

@@ -75,7 +75,7 @@ func groupType(l *group.Listed, store *rocketcore.Store) string {
 		return "consumer"
 	case l.ProtocolType != "":
 		return "classic"
-	case slices.ContainsFunc(store.GroupOffsets(l.Group), func(o rocketcore.CommittedOffset) bool {
+	case slices.ContainsFunc(store.Offsets().OfGroup(l.Group), func(o rocketcore.CommittedOffset) bool {
 		return o.Metadata == rocketcore.LeaseMetadata
 	}):
 		return "pop"

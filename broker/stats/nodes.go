@@ -44,8 +44,8 @@ func (s *Collector) nodeStats() NodeStats {
 		n.Clients += l.Connections()
 	}
 	for _, store := range s.ledShards() {
-		n.Delayed += store.Pending()
-		n.HalfMessages += int64(store.PreparedCount())
+		n.Delayed += store.Timers().Pending()
+		n.HalfMessages += int64(store.HalfMessages().Count())
 	}
 	var growth float64
 	n.Rates, growth = s.history.rates()
@@ -79,7 +79,7 @@ func (s *Collector) Sample(ctx context.Context) {
 		now.rocketIn, now.rocketOut = s.service.Traffic.Sent.Load(), s.service.Traffic.Delivered.Load()
 		now.mqttIn, now.mqttOut = s.service.Traffic.MQTTIn.Load(), s.service.Traffic.MQTTOut.Load()
 		for _, store := range s.node.Stores() {
-			now.logBytes += store.LogBytes()
+			now.logBytes += store.Space().LogBytes()
 		}
 		s.history.add(now)
 		select {

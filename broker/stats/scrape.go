@@ -217,7 +217,7 @@ func (c *scrape) countDeliveries(shown map[message.TopicID]string, limit int) {
 	type pair struct{ topic, group string }
 	pairs, topics := map[pair]rocketcore.Delivery{}, map[string]rocketcore.Delivery{}
 	for _, store := range c.node.Stores() {
-		for d := range store.Deliveries() {
+		for d := range store.Stats().Deliveries() {
 			topic, ok := shown[d.Topic]
 			if !ok {
 				continue

@@ -22,7 +22,7 @@ type TopicStats struct {
 func (s *Collector) topicStats() (all []TopicStats) {
 	led, delayed := s.ledShards(), map[message.TopicID]int64{}
 	for _, store := range led {
-		store.EachSize(func(s rocketcore.Size) {
+		store.Queues().EachSize(func(s rocketcore.Size) {
 			if s.Delayed > 0 {
 				delayed[s.Queue.Topic] += s.Delayed
 			}

@@ -1,7 +1,7 @@
 // Package grouplog presents a shard's group state as records of Kafka's __consumer_offsets topic, for monitoring tools
 // that read it.
 //
-//	log := grouplog.New(store, topicName)
+//	log := grouplog.New(store.Records(), store.Offsets(), topicName)
 //	records := log.Read(from, maxBytes)
 //
 // The records are not stored: they are generated on read from committed offsets and group records. The topic behaves

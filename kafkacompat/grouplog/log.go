@@ -7,15 +7,6 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// Source is a shard that stores groups. rocketcore.Store implements it.
-type Source interface {
-	GroupChanges(from int64, limit int) (changes []rocketcore.GroupChange, since int64)
-	Groups() []string
-	GroupOffsets(group string) []rocketcore.CommittedOffset
-	States(prefix string, yield func(key string, value []byte) error) error
-	StateNumber(key string) int64
-}
-
 // Record is one record of the topic. A null value deletes the key.
 type Record struct {
 	Offset     int64
@@ -28,8 +19,9 @@ const recordBytes = 80
 
 // Log is one shard's partition of the topic. It is safe for concurrent use.
 type Log struct {
-	source Source
-	writer writer
+	records *rocketcore.Records
+	offsets *rocketcore.Offsets
+	writer  writer
 
 	mu      sync.Mutex
 	rebuilt []*rebuiltRange // the most recently rebuilt ranges of old changes
@@ -38,8 +30,10 @@ type Log struct {
 }
 
 // New returns the log of a shard's groups. topic returns the Kafka name for a topic id, or false if the id is unknown.
-func New(source Source, topic func(message.TopicID) (string, bool)) *Log {
-	return &Log{source: source, writer: writer{topic: topic, names: map[message.TopicID]string{}}, next: -1}
+func New(records *rocketcore.Records, offsets *rocketcore.Offsets, topic func(message.TopicID) (string, bool)) *Log {
+	return &Log{
+		records: records, offsets: offsets, writer: writer{topic: topic, names: map[message.TopicID]string{}}, next: -1,
+	}
 }
 
 // changesPerRead is the number of changes read from the shard at a time.
@@ -49,7 +43,7 @@ const changesPerRead = 1024
 func (l *Log) Read(from int64, maxBytes int) (records []Record) {
 	left := maxBytes
 	for {
-		changes, since := l.source.GroupChanges(from, changesPerRead)
+		changes, since := l.records.Changes(from, changesPerRead)
 		if past := l.past(from, since); len(past) > 0 {
 			changes = past
 		}
@@ -79,11 +73,11 @@ func (l *Log) End() (end, seen int64) {
 	if l.last.Number > 0 && !l.writer.shows(&l.last) {
 		l.next = -1 // its topic was deleted
 	}
-	if _, since := l.source.GroupChanges(0, 0); l.last.Number > 0 && l.last.Time < since && l.hasLeft(&l.last) {
+	if _, since := l.records.Changes(0, 0); l.last.Number > 0 && l.last.Time < since && l.hasLeft(&l.last) {
 		l.next = -1
 	}
 	for {
-		changes, since := l.source.GroupChanges(max(l.next, 0), changesPerRead)
+		changes, since := l.records.Changes(max(l.next, 0), changesPerRead)
 		if l.next < rocketcore.FirstNumber(since) { // some changes left the history before they were scanned
 			l.last = l.newest(since)
 			l.next = rocketcore.FirstNumber(since)
@@ -110,9 +104,9 @@ func (l *Log) hasLeft(c *rocketcore.GroupChange) bool {
 	case c.Gone:
 		return false
 	case c.Record != "":
-		return l.source.StateNumber(c.Record) == 0
+		return l.records.Number(c.Record) == 0
 	}
-	return len(l.source.GroupOffsets(c.Group)) == 0
+	return len(l.offsets.OfGroup(c.Group)) == 0
 }
 
 // Last returns the last record, or false if there is none.

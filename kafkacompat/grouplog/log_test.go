@@ -40,7 +40,10 @@ func (s *shard) open() {
 	s.store, err = rocketcore.Open(s.cfg)
 	s.must(err)
 	s.must(s.store.Barrier(s.t.Context()))
-	s.log = New(s.store, func(id message.TopicID) (string, bool) { name, ok := s.topics[id]; return name, ok })
+	s.log = New(s.store.Records(), s.store.Offsets(), func(id message.TopicID) (string, bool) {
+		name, ok := s.topics[id]
+		return name, ok
+	})
 }
 
 func (s *shard) restart() {
@@ -57,7 +60,7 @@ func (s *shard) must(err error) {
 
 func (s *shard) commit(group string, offsets ...rocketcore.CommittedOffset) {
 	s.t.Helper()
-	s.must(s.store.CommitOffsets(s.t.Context(), group, offsets))
+	s.must(s.store.Offsets().Commit(s.t.Context(), group, offsets))
 }
 
 func at(topic byte, number int32, offset int) rocketcore.CommittedOffset {
@@ -131,7 +134,7 @@ func TestEachChangeAppearsOnce(t *testing.T) {
 		}
 		want = append(want, step...)
 	}
-	s.must(s.store.DeleteOffsets(t.Context(), "billing", nil))
+	s.must(s.store.Offsets().Delete(t.Context(), "billing", nil))
 	gone := []string{"billing/orders/0=-1", "billing/invoices/0=-1", "billing/invoices/1=-1", "billing/invoices/2=-1"}
 	if got := follower.read(t, s.log); !slices.Equal(got, gone) || len(follower.seen) > 0 {
 		t.Errorf("deletions: %v", got)
@@ -151,7 +154,7 @@ func TestOffsetsOutliveARestart(t *testing.T) {
 		s.commit("gone", at(1, 0, n))
 	}
 	follower.read(t, s.log)
-	s.must(s.store.DeleteOffsets(t.Context(), "gone", nil)) // the last change is a deletion, which may leave no trace
+	s.must(s.store.Offsets().Delete(t.Context(), "gone", nil)) // the last change is a deletion, which may leave no trace
 	follower.read(t, s.log)
 	for range 2 {
 		s.restart()
@@ -182,7 +185,7 @@ func TestReadersConvergeAfterHistoryOverflow(t *testing.T) {
 	for step := range 60 {
 		group := fmt.Sprint("g", rng.IntN(8))
 		if rng.IntN(10) == 0 {
-			s.must(s.store.DeleteOffsets(t.Context(), group, nil))
+			s.must(s.store.Offsets().Delete(t.Context(), group, nil))
 			maps.DeleteFunc(newest, func(key, _ string) bool {
 				gone := key[:2] == group
 				deleted[key] = deleted[key] || gone
@@ -257,7 +260,7 @@ func TestEachCommitKeepsItsOffset(t *testing.T) {
 			s.restart()
 		}
 	}
-	if _, since := s.store.GroupChanges(0, 0); since < s.store.Now()-int64(time.Hour/time.Millisecond) {
+	if _, since := s.store.Records().Changes(0, 0); since < s.store.Now()-int64(time.Hour/time.Millisecond) {
 		t.Fatal("the shard has forgotten nothing")
 	}
 	for i := range readers {
@@ -280,7 +283,7 @@ func TestDeletedTopics(t *testing.T) {
 	if first := (&reader{seen: map[string]string{}}); len(first.read(t, s.log)) != 1 {
 		t.Errorf("a new reader sees %v", first.seen)
 	}
-	s.must(s.store.DeleteOffsets(t.Context(), "billing", []message.Queue{{Topic: message.TopicID{2}}}))
+	s.must(s.store.Offsets().Delete(t.Context(), "billing", []message.Queue{{Topic: message.TopicID{2}}}))
 	if got := follower.read(t, s.log); !slices.Equal(got, []string{"billing/invoices/0=-1"}) {
 		t.Errorf("the deletion: %v", got)
 	}

@@ -100,8 +100,8 @@ func (l *Log) newest(since int64) (newest rocketcore.GroupChange) {
 
 // each visits, in no order, the changes before a log time that the current state reflects.
 func (l *Log) each(since int64, visit func(*rocketcore.GroupChange)) {
-	for _, name := range l.source.Groups() {
-		for _, o := range l.source.GroupOffsets(name) {
+	for _, name := range l.offsets.Groups() {
+		for _, o := range l.offsets.OfGroup(name) {
 			c := rocketcore.GroupChange{Number: o.Number, Time: o.CommitTime, Group: name, Offset: o}
 			if o.CommitTime < since && l.writer.shows(&c) {
 				visit(&c)
@@ -109,8 +109,8 @@ func (l *Log) each(since int64, visit func(*rocketcore.GroupChange)) {
 		}
 	}
 	later := l.recorded()
-	_ = l.source.States(coordinator.GroupRecords, func(key string, value []byte) error { // the callback never fails
-		c := rocketcore.GroupChange{Number: l.source.StateNumber(key), Record: key, Value: value}
+	_ = l.records.Each(coordinator.GroupRecords, func(key string, value []byte) error { // the callback never fails
+		c := rocketcore.GroupChange{Number: l.records.Number(key), Record: key, Value: value}
 		r, err := group.ReadRecord(value)
 		if err != nil || later[key] || !l.writer.shows(&c) {
 			return nil
@@ -130,7 +130,7 @@ func (l *Log) each(since int64, visit func(*rocketcore.GroupChange)) {
 // recorded returns the keys of group records that have changes in the shard's history.
 func (l *Log) recorded() map[string]bool {
 	keys := map[string]bool{}
-	changes, _ := l.source.GroupChanges(0, math.MaxInt)
+	changes, _ := l.records.Changes(0, math.MaxInt)
 	for i := range changes {
 		if changes[i].Record != "" {
 			keys[changes[i].Record] = true

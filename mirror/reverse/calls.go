@@ -80,7 +80,7 @@ func (s *Service) serveProgress(ctx context.Context, from rpc.Origin, mirror *st
 		if l.mirror != *mirror || l.store != store {
 			continue
 		}
-		summary, err := store.Summary(l.queue)
+		summary, err := store.Queues().Summary(l.queue)
 		l.mu.Lock()
 		g, p := l.published, progress{Queue: l.queue, Delayed: summary.Delayed, Drained: l.drained, Err: l.err}
 		l.mu.Unlock()
@@ -91,8 +91,8 @@ func (s *Service) serveProgress(ctx context.Context, from rpc.Origin, mirror *st
 		p.Lost = g.Lost
 		p.Foreign = g.Foreign
 		p.Duplicates = g.Duplicates
-		p.Undecided = !p.Drained && store.IsFrozen(l.queue) &&
-			(summary.Stable < summary.End || len(store.PreparedIn(l.queue)) > 0)
+		p.Undecided = !p.Drained && store.Mirrors().IsFrozen(l.queue) &&
+			(summary.Stable < summary.End || len(store.HalfMessages().InQueue(l.queue)) > 0)
 		all = append(all, p)
 	}
 	return all, nil
@@ -137,14 +137,14 @@ func (s *Service) serveGroups(ctx context.Context, from rpc.Origin, topics *[]im
 	if err != nil {
 		return nil, err
 	}
-	if err := store.FlushOffsets(ctx); err != nil {
+	if err := store.Offsets().Flush(ctx); err != nil {
 		return nil, err
 	}
 	img, wanted := s.Image(), map[image.UUID]bool{}
 	for _, id := range *topics {
 		wanted[id] = true
 	}
-	for _, name := range store.GroupsWithState() {
+	for _, name := range store.Offsets().GroupsWithState() {
 		g := localGroup{Name: name}
 		for _, c := range offsets.Positions(img, store, name) {
 			if !wanted[image.UUID(c.Queue.Topic)] || c.Offset < 0 {

@@ -201,7 +201,7 @@ func (l *lane) load(ctx context.Context) error {
 		return err
 	}
 	l.ledger = newLedger(l.base)
-	if stored, ok := l.store.State(l.key); ok {
+	if stored, ok := l.store.Records().Get(l.key); ok {
 		var err error
 		if l.ledger, err = decodeLedger(stored); err != nil {
 			return err
@@ -235,14 +235,14 @@ func (l *lane) change(ctx context.Context, build func(*rocketcore.Change)) error
 	if !leads || term != l.term {
 		return rocketcore.ErrNotLeader
 	}
-	c := rocketcore.NewChange(l.store.Slots().Epoch(term))
+	c := rocketcore.NewChange(l.store.Slots().View().Epoch(term))
 	build(c)
-	return l.store.Coordinate(ctx, c)
+	return l.store.Records().Write(ctx, c)
 }
 
 // freeze makes the queue read-only or writable, and returns its bounds.
 func (l *lane) freeze(ctx context.Context, frozen bool) (rocketcore.Bounds, error) {
-	if l.store.IsFrozen(l.queue) != frozen {
+	if l.store.Mirrors().IsFrozen(l.queue) != frozen {
 		// A new leader's image may be outdated, and must not thaw a queue.
 		if err := l.Barrier(ctx); err != nil {
 			return rocketcore.Bounds{}, err
@@ -252,11 +252,11 @@ func (l *lane) freeze(ctx context.Context, frozen bool) (rocketcore.Bounds, erro
 		if err := l.announce(ctx); err != nil {
 			return rocketcore.Bounds{}, err
 		}
-		if err := l.store.SetFrozen(ctx, l.queue, frozen); err != nil {
+		if err := l.store.Mirrors().SetFrozen(ctx, l.queue, frozen); err != nil {
 			return rocketcore.Bounds{}, err
 		}
 	}
-	decided := frozen && l.target < 0 && len(l.store.PreparedIn(l.queue)) == 0
+	decided := frozen && l.target < 0 && len(l.store.HalfMessages().InQueue(l.queue)) == 0
 	bounds, err := l.store.Bounds(l.queue)
 	switch {
 	case !frozen:

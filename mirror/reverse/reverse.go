@@ -170,12 +170,12 @@ func (s *Service) Clean(ctx context.Context, store *rocketcore.Store) {
 		return
 	}
 	for key, q := range s.obsolete(store) {
-		if store.IsFrozen(q) && store.SetFrozen(ctx, q, false) != nil {
+		if store.Mirrors().IsFrozen(q) && store.Mirrors().SetFrozen(ctx, q, false) != nil {
 			return
 		}
 		change := rocketcore.NewChange(0)
 		change.Delete(key)
-		if store.Coordinate(ctx, change) != nil {
+		if store.Records().Write(ctx, change) != nil {
 			return
 		}
 	}
@@ -184,7 +184,7 @@ func (s *Service) Clean(ctx context.Context, store *rocketcore.Store) {
 // obsolete returns the queues of the ledgers that no reversal uses, by key.
 func (s *Service) obsolete(store *rocketcore.Store) map[string]message.Queue {
 	img, queues := s.Image(), map[string]message.Queue{}
-	_ = store.States(keyPrefix, func(key string, _ []byte) error { // the function never fails
+	_ = store.Records().Each(keyPrefix, func(key string, _ []byte) error { // the function never fails
 		mirrorID, rest, _ := strings.Cut(key[len(keyPrefix):], "/")
 		topicID, number, _ := strings.Cut(rest, "/")
 		id, _ := image.ParseUUID(topicID)

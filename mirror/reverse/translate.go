@@ -41,7 +41,7 @@ func (l *lane) translate(ctx context.Context, offset int64, leasedBy string) (tr
 		return translation{}, errNotLoaded
 	}
 	acknowledged := int64(0) // beyond the position, which only a group with leases can have
-	if p, ok := l.store.LeaseProgress(leasedBy, l.queue); ok && int64(p.Acknowledged) >= offset {
+	if p, ok := l.store.Leases().Progress(leasedBy, l.queue); ok && int64(p.Acknowledged) >= offset {
 		offset = int64(p.Acknowledged)
 		acknowledged = max(int64(p.Next-p.Acknowledged)-int64(p.InFlight), 0)
 	}

@@ -70,13 +70,13 @@ func (c *Cluster) serveOwners(ctx context.Context, from rpc.Origin, clients *[]s
 	if err != nil {
 		return nil, err
 	}
-	owners, slots := make([]Ownership, len(*clients)), store.Slots()
+	owners, slots := make([]Ownership, len(*clients)), store.Slots().View()
 	for i, client := range *clients {
 		var s Session
-		if record, ok := store.State(sessionRecords + client); ok && json.Unmarshal(record, &s) == nil {
+		if record, ok := store.Records().Get(sessionRecords + client); ok && json.Unmarshal(record, &s) == nil {
 			owners[i] = Ownership{s.ID, s.Epoch, s.Disconnected == 0}
 		}
-		if store.Slots() != slots || !slots.Holds(client) {
+		if store.Slots().View() != slots || !slots.Holds(client) {
 			return nil, rocketcore.ErrSlotMoved
 		}
 	}

@@ -29,7 +29,7 @@ type shardLeader struct {
 	*Cluster
 	shard    image.ShardID
 	store    *rocketcore.Store
-	slots    *rocketcore.Slots
+	slots    *rocketcore.SlotView
 	term     uint64          // the coordinator epoch
 	ctx      context.Context // ends with the epoch
 	requests chan *envelope
@@ -46,7 +46,7 @@ type shardLeader struct {
 	wills    willQueue
 	sweeping bool
 
-	completedMoves uint64 // when the records were indexed; see rocketcore.Store.Moves
+	completedMoves uint64 // when the records were indexed; see rocketcore.Moves.Active
 	startsMerged   bool
 
 	eventsMu sync.Mutex
@@ -68,7 +68,7 @@ type envelope struct {
 // publishes would become uncertain.
 func (h *host) lead(ctx context.Context, c *Cluster, term leader.Term) {
 	ctx, cancel := context.WithCancel(ctx)
-	slots := term.Store.Slots()
+	slots := term.Store.Slots().View()
 	l := &shardLeader{
 		Cluster: c, shard: term.Shard, store: term.Store, slots: slots, term: slots.Epoch(term.Number), ctx: ctx,
 		requests: make(chan *envelope), sequences: map[uint64]uint64{}, posted: notify.NewSignal(),
@@ -83,15 +83,15 @@ func (h *host) lead(ctx context.Context, c *Cluster, term leader.Term) {
 		if err == nil {
 			err = l.load()
 		}
-		if err == nil && l.store.Slots() == slots {
+		if err == nil && l.store.Slots().View() == slots {
 			err = l.serve()
 		}
-		if l.store.Slots() != slots || !Sleep(ctx, time.Second) {
+		if l.store.Slots().View() != slots || !Sleep(ctx, time.Second) {
 			return
 		}
 		c.svc.Log.Warn("failed to store MQTT state; reloading it", "shard", l.shard, "err", err)
 		// An empty change follows all earlier proposals, whose outcome may have been unknown.
-		settle = func(ctx context.Context) error { return l.store.Coordinate(ctx, rocketcore.NewChange(l.term)) }
+		settle = func(ctx context.Context) error { return l.store.Records().Write(ctx, rocketcore.NewChange(l.term)) }
 	}
 }
 
@@ -109,11 +109,11 @@ const (
 
 func (l *shardLeader) load() error {
 	l.stopTimers()
-	_, l.completedMoves = l.store.Moves()
+	_, l.completedMoves = l.store.Moves().Active()
 	l.startsMerged = false
 	l.sessions, l.retained = map[string]*entry{}, retainedIndex{}
 	l.owned, l.members = map[string]Owner{}, map[string]int{}
-	return l.store.States(allRecords, func(key string, value []byte) error {
+	return l.store.Records().Each(allRecords, func(key string, value []byte) error {
 		if err := errors.Join(l.loadSession(key, value), l.loadRetained(key, value), l.loadOwned(key)); err != nil {
 			l.svc.Log.Error("invalid MQTT record ignored", "shard", l.shard, "key", fault.Clip(key), "err", err)
 		}
@@ -129,7 +129,7 @@ func (l *shardLeader) serve() error {
 		}
 	})
 	var live map[Connection]bool
-	changed, moved := notify.Closed, l.store.MovesChanged()
+	changed, moved := notify.Closed, l.store.Moves().Changed()
 	for {
 		r := &round{shardLeader: l}
 		select {
@@ -141,7 +141,7 @@ func (l *shardLeader) serve() error {
 			r.envelopes = append(r.envelopes, e)
 		case <-l.posted:
 		case <-moved:
-			moved = l.store.MovesChanged()
+			moved = l.store.Moves().Changed()
 		case <-changed:
 			img := l.svc.Image()
 			changed = l.svc.Changed(img.Version())

@@ -35,7 +35,7 @@ func (c *Cluster) Attached(
 	q, groups := Queue(queue), map[string]bool{}
 	var members []rocketcore.MovedRecord
 	starts := startRecords + string(q.text()) + "/"
-	err = store.States(allRecords, func(key string, value []byte) error {
+	err = store.Records().Each(allRecords, func(key string, value []byte) error {
 		moves := false
 		switch {
 		case strings.HasPrefix(key, retainedRecords):
@@ -90,7 +90,7 @@ func (c *Cluster) awaitRound(ctx context.Context, shard image.ShardID) error {
 // followMoves notes the partitions that are moving, and indexes the records again if one has arrived or left.
 func (r *round) followMoves() {
 	var completed uint64
-	r.moving, completed = r.store.Moves()
+	r.moving, completed = r.store.Moves().Active()
 	if completed == r.completedMoves && r.startsMerged {
 		return
 	}
@@ -99,14 +99,14 @@ func (r *round) followMoves() {
 		r.retained = retainedIndex{}
 		r.owned = map[string]Owner{}
 		r.members = map[string]int{}
-		_ = r.store.States(allRecords, func(key string, value []byte) error {
+		_ = r.store.Records().Each(allRecords, func(key string, value []byte) error {
 			_ = r.loadRetained(key, value)
 			_ = r.loadOwned(key) // load has logged the invalid ones
 			return nil
 		})
 	}
 	r.completedMoves, r.startsMerged = completed, true
-	_ = r.store.States(startRecords, func(key string, value []byte) error {
+	_ = r.store.Records().Each(startRecords, func(key string, value []byte) error {
 		var at Position
 		_, group, _ := strings.Cut(key[len(startRecords):], "/")
 		if json.Unmarshal(value, &at) == nil && r.members[group] > 0 {

@@ -113,7 +113,7 @@ func (r *round) proposeAppends() {
 			r.owned[a.Idempotency.Key] = first.Owner
 		}
 		// An append is not bound to a term. In a later term, it would be unfenced.
-		if term, leads := r.store.CoordinatorEpoch(); !leads || term != r.term {
+		if term, leads := r.store.Slots().CoordinatorEpoch(); !leads || term != r.term {
 			return
 		}
 		b.pending = r.store.Append(a)

@@ -170,7 +170,7 @@ func (r *round) page(s *Scan, budget *responseBudget) Page {
 		if !matches || e.Offset >= before || e.expired(r.clock()) {
 			continue
 		}
-		value, _ := r.store.State(retainedRecords + e.name)
+		value, _ := r.store.Records().Get(retainedRecords + e.name)
 		if _, _, batch, err := readRetained(value); err == nil {
 			if records, err := decodeBatch(batch, 1); err == nil {
 				page.Messages = append(page.Messages, Retained{e.Position, e.name, records[0]})

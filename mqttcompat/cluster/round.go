@@ -57,7 +57,7 @@ func (r *round) commit() error {
 	changes := r.changes
 	r.changes, r.changeBytes = nil, 0
 	for _, c := range changes {
-		if err := r.store.Coordinate(r.ctx, c); err != nil {
+		if err := r.store.Records().Write(r.ctx, c); err != nil {
 			return err
 		}
 		r.confirmed = true

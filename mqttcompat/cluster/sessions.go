@@ -179,8 +179,8 @@ func (r *round) describe(client string, result *Result, budget *responseBudget) 
 		result.Status = uncertain // a claim has taken effect
 	default:
 		stored := &Update{}
-		stored.Subscriptions, _ = r.store.State(subscriptionRecords + client)
-		stored.Progress, _ = r.store.State(progressRecords + client)
+		stored.Subscriptions, _ = r.store.Records().Get(subscriptionRecords + client)
+		stored.Progress, _ = r.store.Records().Get(progressRecords + client)
 		result.Sessions, result.Stored = e.snapshot(), stored
 		budget.bytes -= len(stored.Subscriptions) + len(stored.Progress)
 	}

@@ -35,7 +35,7 @@ func memberKey(o Owner, group string) string {
 }
 
 func storedStarts(store *rocketcore.Store, group string) (starts Positions) {
-	if record, ok := store.State(shareRecords + group); ok {
+	if record, ok := store.Records().Get(shareRecords + group); ok {
 		_ = json.Unmarshal(record, &starts) // without them, the next member's join stores new ones
 	}
 	return starts
@@ -127,7 +127,7 @@ func (l *shardLeader) forgetGroup(group string, starts Positions) {
 	var queues []message.Queue
 	for _, at := range starts {
 		queues = append(queues, message.Queue(at.Queue))
-		_ = l.store.SeekLeases(ctx, group, message.Queue(at.Queue), rocketcore.Forget, 0)
+		_ = l.store.Leases().Seek(ctx, group, message.Queue(at.Queue), rocketcore.Forget, 0)
 	}
 	if offsets, err := l.svc.Offsets.Of(group); err == nil && len(queues) > 0 {
 		_ = offsets.Delete(ctx, group, queues)
@@ -266,7 +266,7 @@ type Settlement struct {
 func (s *Settlement) keepLastAttempts(at *route.Queue) {
 	last := map[message.Offset]bool{}
 	for _, offset := range s.Interrupted {
-		count, _ := at.Store.DeliveryCount(s.Group, at.Queue, offset)
+		count, _ := at.Store.Leases().DeliveryCount(s.Group, at.Queue, offset)
 		last[offset] = count >= maxDeliveries
 	}
 	for i := range s.Items {
@@ -286,7 +286,7 @@ func (c *Cluster) serveSettle(ctx context.Context, _ rpc.Origin, s *Settlement) 
 	at, err := c.svc.Router.QueueByID(c.svc.Image(), message.Queue(s.Queue))
 	if err == nil {
 		s.keepLastAttempts(&at)
-		_, _, err = at.Store.Acknowledge(ctx, s.Group, at.Queue, s.Items)
+		_, _, err = at.Store.Leases().Acknowledge(ctx, s.Group, at.Queue, s.Items)
 	}
 	if err == nil {
 		c.svc.Leases.CommitAcknowledged(&at, s.Group)

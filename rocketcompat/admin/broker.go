@@ -22,7 +22,7 @@ func Clean(ctx context.Context, r *handler.Request) error {
 	if err != nil {
 		return err
 	}
-	return store.Retain(ctx)
+	return store.Space().Retain(ctx)
 }
 
 // DelayOffsets serves GET_ALL_DELAY_OFFSET. The table is empty, because delay levels have no queues of their own.
@@ -36,7 +36,7 @@ func TimerCheckPoint(r *handler.Request) *remoting.Command {
 	if err != nil {
 		return r.Fail(err)
 	}
-	return r.WithBody(remoting.AppendTimerCheckPoint(nil, store.DeliveredUntil()), nil)
+	return r.WithBody(remoting.AppendTimerCheckPoint(nil, store.Timers().DeliveredUntil()), nil)
 }
 
 // TimerMetrics serves GET_TIMER_METRICS: the number of pending delayed messages in each topic of a broker.
@@ -63,7 +63,7 @@ func TimerMetrics(r *handler.Request) *remoting.Command {
 
 // delayedQueues returns the queues of a shard that have pending delayed messages.
 func delayedQueues(store *rocketcore.Store) (sizes []rocketcore.Size) {
-	store.EachSize(func(s rocketcore.Size) {
+	store.Queues().EachSize(func(s rocketcore.Size) {
 		if s.Delayed > 0 {
 			sizes = append(sizes, s)
 		}

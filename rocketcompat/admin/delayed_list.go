@@ -39,7 +39,7 @@ func ListDelayed(ctx context.Context, r *handler.Request) *remoting.Command {
 	if err := cmp.Or(h.Err(), err); err != nil {
 		return r.Fail(err)
 	}
-	list := &remoting.DelayedList{Pending: store.Pending(), Delayed: []remoting.DelayedMessage{}}
+	list := &remoting.DelayedList{Pending: store.Timers().Pending(), Delayed: []remoting.DelayedMessage{}}
 	restricted := !r.Node.Guard.Allows(&r.Caller, access.OnCluster(image.DescribeOp))
 	if restricted { // neither the total nor the cursor may depend on other topics
 		o.Queues, list.Pending = readableDelayed(r, img, store)
@@ -57,7 +57,7 @@ func ListDelayed(ctx context.Context, r *handler.Request) *remoting.Command {
 	if len(o.Queues) == 0 && (restricted || topic != "") { // no queues would select all
 		return r.WithBody(json.Marshal(list))
 	}
-	found, err := store.Delayed(ctx, o)
+	found, err := store.Timers().List(ctx, o)
 	if err != nil {
 		return r.Fail(err)
 	}
@@ -123,7 +123,7 @@ func describeDelayed(
 		Due: d.Due, Records: d.Records, Bytes: d.Bytes,
 		CommitLogOffset: int64(d.Position),
 	}
-	found, err := store.ReadDelayed(ctx, *d)
+	found, err := store.Timers().Read(ctx, *d)
 	if errors.Is(err, rocketcore.ErrNotFound) || errors.Is(err, rocketcore.ErrUnknownQueue) {
 		return out, false, nil
 	}
@@ -203,7 +203,7 @@ func deliverAll(ctx context.Context, store *rocketcore.Store, queues []message.Q
 	}
 	o := rocketcore.DelayedOptions{Queues: queues}
 	for {
-		list, err := store.Delayed(ctx, o)
+		list, err := store.Timers().List(ctx, o)
 		if err != nil || len(list) == 0 {
 			return sum, err
 		}
@@ -217,7 +217,7 @@ func deliverAll(ctx context.Context, store *rocketcore.Store, queues []message.Q
 }
 
 func deliverNow(ctx context.Context, store *rocketcore.Store, list ...rocketcore.Delayed) (sum int, err error) {
-	outcomes, err := store.DeliverNow(ctx, list...)
+	outcomes, err := store.Timers().DeliverNow(ctx, list...)
 	for i, o := range outcomes {
 		if o == rocketcore.Recalled {
 			sum += list[i].Records

@@ -69,7 +69,7 @@ func empty(ctx context.Context, f *handler.Node, t *image.Topic, s *image.Shard)
 			all = append(all, rocketcore.TrimRequest{Queue: q, To: b.End})
 		}
 	}
-	for _, trimmed := range store.TrimAll(ctx, all) {
+	for _, trimmed := range store.Queues().TrimAll(ctx, all) {
 		if trimmed.Err != nil && !errors.Is(trimmed.Err, rocketcore.ErrUnknownQueue) {
 			return trimmed.Err
 		}
@@ -102,6 +102,6 @@ func TrimQueue(ctx context.Context, r *handler.Request) *remoting.Command {
 	if r.Node.Image().IsReadOnlyMirror(at.Topic) {
 		return r.Fail(rocketcore.ErrReadOnly)
 	}
-	trimmed := at.Store.TrimAll(ctx, []rocketcore.TrimRequest{{Queue: at.Queue, To: message.Offset(to)}})[0]
+	trimmed := at.Store.Queues().TrimAll(ctx, []rocketcore.TrimRequest{{Queue: at.Queue, To: message.Offset(to)}})[0]
 	return r.WithOffset(int64(trimmed.Start), at.Explain(trimmed.Err))
 }

@@ -178,7 +178,7 @@ func groupKnown(f *handler.Node, img *image.Image, name, broker string) bool {
 		return true
 	}
 	store, err := f.Router.CoordinatorStore(name)
-	return err == nil && len(store.GroupOffsets(name)) > 0
+	return err == nil && len(store.Offsets().OfGroup(name)) > 0
 }
 
 // groupNames lists every existing group whose name is valid in RocketMQ.

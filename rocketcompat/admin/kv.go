@@ -76,9 +76,9 @@ func PutKV(ctx context.Context, r *handler.Request) error {
 	if err != nil {
 		return err
 	}
-	if _, had := store.State(k.record()); !had {
+	if _, had := store.Records().Get(k.record()); !had {
 		n := 0
-		if err := store.States(route.KVRecords, func(string, []byte) error { n++; return nil }); err != nil {
+		if err := store.Records().Each(route.KVRecords, func(string, []byte) error { n++; return nil }); err != nil {
 			return err
 		}
 		if n >= maxKVs {
@@ -100,7 +100,7 @@ func setRecord(ctx context.Context, f *handler.Node, key string, value []byte) e
 	} else {
 		change.Put(key, value)
 	}
-	return store.Coordinate(ctx, change)
+	return store.Records().Write(ctx, change)
 }
 
 // GetKV serves GET_KV_CONFIG.
@@ -113,7 +113,7 @@ func GetKV(ctx context.Context, r *handler.Request) *remoting.Command {
 	if err != nil {
 		return r.Fail(err)
 	}
-	value, ok := store.State(k.record())
+	value, ok := store.Records().Get(k.record())
 	if !ok {
 		return r.Fail(fault.New(fault.NotFound, "namespace %q has no config %q", fault.Clip(k.namespace),
 			fault.Clip(k.key)))
@@ -143,7 +143,7 @@ func ListKVs(ctx context.Context, r *handler.Request) *remoting.Command {
 	}
 	table, prefix := map[string]string{}, route.KVRecords+namespace+"\x00"
 	view := r.Node.Guard.ClusterView(&r.Caller)
-	err = store.States(prefix, func(key string, value []byte) error {
+	err = store.Records().Each(prefix, func(key string, value []byte) error {
 		key = strings.TrimPrefix(key, prefix)
 		if namespace != route.OrderNamespace || !view.HidesTopic(key) {
 			table[key] = string(value)
@@ -162,7 +162,7 @@ func currentKVs(ctx context.Context, f *handler.Node) (*rocketcore.Store, error)
 	if err != nil {
 		return nil, err
 	}
-	if err = store.Barrier(ctx); err == nil && !store.Slots().Holds(route.KVSlot) {
+	if err = store.Barrier(ctx); err == nil && !store.Slots().View().Holds(route.KVSlot) {
 		err = rocketcore.ErrSlotMoved
 	}
 	return store, err

@@ -20,13 +20,13 @@ func ListLeases(r *handler.Request) *remoting.Command {
 		return r.Fail(err)
 	}
 	list, view := remoting.LeaseList{Queues: []remoting.LeasedQueue{}}, r.View()
-	for _, leases := range store.ListLeaseProgress(group) {
+	for _, leases := range store.Leases().ListProgress(group) {
 		t, ok := img.TopicByID(image.UUID(leases.Queue.Topic))
 		if !ok || leases.InFlight == 0 || view.HidesGroup(leases.Group) || view.HidesTopic(t.Name) {
 			continue
 		}
 		var holders []remoting.LeaseHolder
-		for _, h := range store.LeaseHolders(leases.Group, leases.Queue) {
+		for _, h := range store.Leases().Holders(leases.Group, leases.Queue) {
 			holders = append(holders, remoting.LeaseHolder{
 				Member: h.Member, InFlight: h.Records, First: int64(h.First), Since: h.Since,
 				DeliveryCount: h.DeliveryCount,

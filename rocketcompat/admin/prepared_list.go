@@ -75,7 +75,7 @@ func readablePrepared(
 	r *handler.Request, img *image.Image, store *rocketcore.Store, after message.Position, limit int,
 ) (found []rocketcore.PreparedMessage) {
 	for {
-		some := store.PreparedMessages(after, maxPreparedPage)
+		some := store.HalfMessages().List(after, maxPreparedPage)
 		for _, h := range some {
 			after = h.Position
 			if len(found) < limit && canRead(r, img, h.Key) {
@@ -130,6 +130,6 @@ func ResumeChecks(ctx context.Context, r *handler.Request) *remoting.Command {
 		HasTagHash:    found.HasTagHash,
 		LogAppendTime: found.Batch.IsLogAppendTime(),
 	}
-	_, err = store.Prepare(rocketcore.Preparation{Append: a, Group: group}).Wait(ctx)
+	_, err = store.HalfMessages().Prepare(rocketcore.Preparation{Append: a, Group: group}).Wait(ctx)
 	return r.Done(err)
 }

@@ -60,12 +60,12 @@ func RuntimeInfo(ctx context.Context, r *handler.Request) *remoting.Command {
 		"remainTransientStoreBufferNumbs": "0",
 		"remainHowManyDataToFlush":        "0 B", "remainHowManyDataToCommit": "0 B",
 		"timerReadBehind": itoa(int64(late / time.Second)), "timerOffsetBehind": "0",
-		"timerCongestNum": itoa(store.Pending()),
+		"timerCongestNum": itoa(store.Timers().Pending()),
 		"timerEnqueueTps": decimal(f.Traffic.PerSecond(traffic.Flow{Shard: s.ID, Event: traffic.DelayStored})),
 		"timerDequeueTps": decimal(f.Traffic.PerSecond(traffic.Flow{Shard: s.ID, Event: traffic.DelayDelivered})),
 	}
 	addRates(f, table, s.ID)
-	addPutTimes(f, table, s.ID, store.AppendTimes().Longest)
+	addPutTimes(f, table, s.ID, store.Stats().AppendTimes().Longest)
 	for _, pool := range []string{"sendThreadPoolQueue", "pullThreadPoolQueue", "litePullThreadPoolQueue",
 		"queryThreadPoolQueue", "ackThreadPoolQueue"} {
 		for _, value := range []string{"Size", "Capacity", "HeadWaitTimeMills"} {
@@ -163,7 +163,7 @@ func overdue(ctx context.Context, store *rocketcore.Store) (time.Duration, error
 	if now <= 0 { // the log is empty
 		return 0, nil
 	}
-	late, err := store.Delayed(ctx, rocketcore.DelayedOptions{Until: now, Limit: 1})
+	late, err := store.Timers().List(ctx, rocketcore.DelayedOptions{Until: now, Limit: 1})
 	if err != nil || len(late) == 0 {
 		return 0, err
 	}

@@ -174,7 +174,7 @@ func groupsWithOffsets(f *handler.Node, img *image.Image) map[string]bool {
 	groups := map[string]bool{}
 	for shard := range img.Shards() {
 		if store, ok := f.Store(shard.ID); ok {
-			for _, group := range store.Groups() {
+			for _, group := range store.Offsets().Groups() {
 				groups[group] = true
 			}
 		}
@@ -209,8 +209,8 @@ func groupsOfTopic(r *handler.Request, t *image.Topic, topic string) []string {
 		if !ok {
 			continue
 		}
-		for _, group := range store.Groups() {
-			if slices.ContainsFunc(store.GroupOffsets(group), inTopic) {
+		for _, group := range store.Offsets().Groups() {
+			if slices.ContainsFunc(store.Offsets().OfGroup(group), inTopic) {
 				names[group] = true
 			}
 		}

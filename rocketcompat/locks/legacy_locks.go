@@ -23,7 +23,7 @@ const legacyLockVersion = 1
 // readLegacy returns a group's locks as stored on the queues' shard. old reports whether they are, or may be, stored
 // there.
 func (s *shardLocks) readLegacy(name string, oldNodes bool) (kept []group.QueueLock, old bool, err error) {
-	record, found := s.store.State(legacyLockRecords + name)
+	record, found := s.store.Records().Get(legacyLockRecords + name)
 	if !found {
 		return nil, oldNodes, nil
 	}
@@ -42,7 +42,7 @@ func (s *shardLocks) persistLegacy(ctx context.Context, name string, kept []grou
 	} else {
 		c.Delete(legacyLockRecords + name)
 	}
-	return s.store.Coordinate(ctx, c)
+	return s.store.Records().Write(ctx, c)
 }
 
 func (n lockNode) oldNodes() bool { return !controller.CoordinatedLocks(n.service.Image()) }

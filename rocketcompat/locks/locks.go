@@ -61,11 +61,16 @@ type Coordinator interface {
 // lockStore is a replica of a shard.
 type lockStore interface {
 	Leadership() (term uint64, leads bool)
-	Slots() *rocketcore.Slots
 	Barrier(ctx context.Context) error
-	State(key string) ([]byte, bool)
-	States(prefix string, yield func(key string, value []byte) error) error
-	Coordinate(ctx context.Context, c *rocketcore.Change) error
+	Slots() *rocketcore.SlotView
+	Records() lockRecords
+}
+
+// lockRecords is the coordinator records of a shard; see rocketcore.Records.
+type lockRecords interface {
+	Get(key string) ([]byte, bool)
+	Each(prefix string, yield func(key string, value []byte) error) error
+	Write(ctx context.Context, c *rocketcore.Change) error
 }
 
 // shardLocks holds the locks of one shard's queues for one leader term.
@@ -384,12 +389,12 @@ func (l *Manager) busy(ctx context.Context, id image.ShardID, store lockStore, n
 	if busy, known := s.busy(name, l.now()); known {
 		return busy, nil
 	}
-	if _, found := store.State(legacyLockRecords + name); found {
+	if _, found := store.Records().Get(legacyLockRecords + name); found {
 		return true, nil
 	}
 	for shard, replica := range l.host.replicas {
 		if shard == l.host.coordinates(name) {
-			_, found := replica.State(group.LocksKey(int32(id), name))
+			_, found := replica.Records().Get(group.LocksKey(int32(id), name))
 			return found, nil
 		}
 	}

@@ -268,15 +268,17 @@ func (n *lockWorldNode) Barrier(context.Context) error {
 	return nil
 }
 
-// Coordinate stores a record in the queues' shard if the node still leads it.
-func (n *lockWorldNode) Coordinate(ctx context.Context, c *rocketcore.Change) error {
+func (n *lockWorldNode) Records() lockRecords { return n }
+
+// Write stores a record in the queues' shard if the node still leads it.
+func (n *lockWorldNode) Write(ctx context.Context, c *rocketcore.Change) error {
 	if !n.w.leads(n) {
 		return rocketcore.ErrNotLeader
 	}
 	if n.w.random.IntN(8) == 0 {
 		return rocketcore.ErrUnknownOutcome
 	}
-	err := n.lockShard.Coordinate(ctx, c)
+	err := n.lockShard.Write(ctx, c)
 	n.w.records = maps.Clone(n.records)
 	if n.w.random.IntN(8) == 0 {
 		return rocketcore.ErrUnknownOutcome
@@ -323,7 +325,7 @@ func (w *lockWorld) handle(to int, name string, r group.LockRequest) ([]group.Qu
 	}
 	if c.tables == nil {
 		c.tables = group.NewLockTables()
-		if err := group.EachLocks(w.groups.States, c.tables.Load); err != nil {
+		if err := group.EachLocks(w.groups.Each, c.tables.Load); err != nil {
 			return nil, err
 		}
 	}

@@ -30,16 +30,17 @@ type lockShard struct {
 	records map[string]string
 }
 
-func (*lockShard) Slots() *rocketcore.Slots        { return nil }
+func (*lockShard) Slots() *rocketcore.SlotView     { return nil }
+func (s *lockShard) Records() lockRecords          { return s }
 func (s *lockShard) Leadership() (uint64, bool)    { return s.term, !s.lost }
 func (s *lockShard) Barrier(context.Context) error { return nil }
 
-func (s *lockShard) State(key string) ([]byte, bool) {
+func (s *lockShard) Get(key string) ([]byte, bool) {
 	value, ok := s.records[key]
 	return []byte(value), ok
 }
 
-func (s *lockShard) States(prefix string, yield func(string, []byte) error) error {
+func (s *lockShard) Each(prefix string, yield func(string, []byte) error) error {
 	for _, key := range slices.Sorted(maps.Keys(s.records)) {
 		if strings.HasPrefix(key, prefix) {
 			if err := yield(key, []byte(s.records[key])); err != nil {
@@ -50,7 +51,7 @@ func (s *lockShard) States(prefix string, yield func(string, []byte) error) erro
 	return nil
 }
 
-func (s *lockShard) Coordinate(_ context.Context, c *rocketcore.Change) error {
+func (s *lockShard) Write(_ context.Context, c *rocketcore.Change) error {
 	return c.Each(func(key string, value []byte) {
 		if value == nil {
 			delete(s.records, key)

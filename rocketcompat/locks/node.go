@@ -59,18 +59,24 @@ func (l *Manager) open(ctx context.Context, r *Request) (s *shardLocks, queues [
 		queues = append(queues, q.Queue)
 	}
 	first := r.Queues[0]
-	s, err = l.of(ctx, first.Shard.ID, first.Store)
+	s, err = l.of(ctx, first.Shard.ID, localStore{first.Store})
 	return s, queues, err
 }
 
 // Busy reports whether a group holds any lock on a shard.
 func (l *Manager) Busy(ctx context.Context, s *image.Shard, store *rocketcore.Store, group string) (bool, error) {
-	return l.busy(ctx, s.ID, store, group)
+	return l.busy(ctx, s.ID, localStore{store}, group)
 }
+
+// localStore is the lockStore of a replica on this node.
+type localStore struct{ *rocketcore.Store }
+
+func (r localStore) Slots() *rocketcore.SlotView { return r.Store.Slots().View() }
+func (r localStore) Records() lockRecords        { return r.Store.Records() }
 
 func (n lockNode) replicas(yield func(image.ShardID, lockStore) bool) {
 	for shard := range n.service.Image().Shards() {
-		if store, ok := n.service.Store(shard.ID); ok && !yield(shard.ID, store) {
+		if store, ok := n.service.Store(shard.ID); ok && !yield(shard.ID, localStore{store}) {
 			return
 		}
 	}

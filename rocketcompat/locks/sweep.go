@@ -40,13 +40,13 @@ func (l *Manager) groupsToSweep(s *shardLocks) map[string]bool {
 	for shard, replica := range l.host.replicas {
 		here[shard] = true
 		prefix := group.LocksPrefix(int32(s.id))
-		_ = replica.States(prefix, func(key string, _ []byte) error { // fails only if the callback does
+		_ = replica.Records().Each(prefix, func(key string, _ []byte) error { // fails only if the callback does
 			name := strings.TrimPrefix(key, prefix)
 			names[name], kept[name] = true, true
 			return nil
 		})
 	}
-	_ = s.store.States(legacyLockRecords, func(key string, _ []byte) error {
+	_ = s.store.Records().Each(legacyLockRecords, func(key string, _ []byte) error {
 		names[strings.TrimPrefix(key, legacyLockRecords)] = true
 		return nil
 	})

@@ -38,7 +38,7 @@
 // KIP-848 consumer groups are in the consumer_*.go files: heartbeat handles joins, sessions and leaves; reconcile moves
 // members from one assignment to the next; classic handles classic members of such groups; migrate converts groups
 // between the protocols. Package assignor computes assignments. Share groups (KIP-932) use the same member logic with
-// shared partitions; the partition's shard decides which records each member gets (rocketcore.Store.Acquire).
+// shared partitions; the partition's shard decides which records each member gets (rocketcore.Leases.Acquire).
 //
 // Wire formats, topics and authorization belong to the fronts. The one exception is the subscription and assignment
 // encoding of classic consumers (consumer_protocol.go).

@@ -74,7 +74,7 @@ func (c *Copies) allowsTracedGroup(name string) bool {
 		if err != nil {
 			return false
 		}
-		for _, o := range store.GroupOffsets(group) {
+		for _, o := range store.Offsets().OfGroup(group) {
 			if t, ok := c.img.TopicByID(image.UUID(o.Queue.Topic)); ok && !image.GroupTopic(t.Name) {
 				if found = true; !c.allows(subject{sourceTopic, t.Name}) {
 					return false

@@ -61,7 +61,7 @@ func (s *Service) Acknowledge(ctx context.Context, a *Ack) error {
 			items[i].Do, items[i].For = rocketcore.Extend, a.Invisible.Milliseconds()
 		}
 	}
-	errs, _, err := at.Store.Acknowledge(ctx, a.Group, at.Queue, items)
+	errs, _, err := at.Store.Leases().Acknowledge(ctx, a.Group, at.Queue, items)
 	switch {
 	case errors.Is(err, rocketcore.ErrNotLeased):
 		errs = []error{err}

@@ -245,6 +245,6 @@ func (p *puller) isAcknowledged(offset message.Offset) (times int32, settled boo
 	if offset >= p.popped {
 		return 0, false
 	}
-	n, open := p.at.Store.DeliveryCount(p.Group, p.at.Queue, offset)
+	n, open := p.at.Store.Leases().DeliveryCount(p.Group, p.at.Queue, offset)
 	return int32(n), !open
 }

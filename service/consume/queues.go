@@ -43,7 +43,7 @@ func (s *Service) provideQueueMethods() {
 		func(ctx context.Context, at *route.Queue, _ struct{}) (struct{}, error) {
 			b, err := at.Store.Bounds(at.Queue)
 			if err == nil {
-				err = at.Store.TrimAll(ctx, []rocketcore.TrimRequest{{Queue: at.Queue, To: b.End}})[0].Err
+				err = at.Store.Queues().TrimAll(ctx, []rocketcore.TrimRequest{{Queue: at.Queue, To: b.End}})[0].Err
 			}
 			return struct{}{}, err
 		})

@@ -77,7 +77,7 @@ func (c *Service) sweepBaselines(ctx context.Context, h *shardHosts) error {
 	if err != nil {
 		return err
 	}
-	names := slices.AppendSeq(h.store.GroupsWithState(), maps.Keys(subscriptions))
+	names := slices.AppendSeq(h.store.Offsets().GroupsWithState(), maps.Keys(subscriptions))
 	slices.Sort(names)
 	names = slices.Compact(names)
 	term, _ := h.groups.Storage().Leadership()
@@ -87,7 +87,7 @@ func (c *Service) sweepBaselines(ctx context.Context, h *shardHosts) error {
 		if steps == 0 || steps < baselinesPerChange && i < len(names)-1 {
 			continue
 		}
-		if err := h.store.Coordinate(ctx, change); err != nil {
+		if err := h.store.Records().Write(ctx, change); err != nil {
 			return err
 		}
 		change, steps = rocketcore.NewChange(term), 0
@@ -107,11 +107,11 @@ func (c *Service) sweepGroup(
 	for _, t := range topicsNamed(img, subscribed) {
 		committed[t] = false
 	}
-	for _, p := range store.GroupOffsets(name) {
+	for _, p := range store.Offsets().OfGroup(name) {
 		committed[p.Queue.Topic] = true
 	}
 	expiry := c.env.Now().Add(-c.env.Options().Groups.OffsetRetention).UnixMilli()
-	for _, baseline := range store.Baselines(name) {
+	for _, baseline := range store.Offsets().Baselines(name) {
 		hasOffsets, consumed := committed[baseline.Queue.Topic]
 		if hasOffsets {
 			delete(committed, baseline.Queue.Topic)

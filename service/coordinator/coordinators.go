@@ -43,7 +43,7 @@ type shardHosts struct {
 	groups       *group.Host
 	transactions *txn.Host
 	store        *rocketcore.Store
-	slots        *rocketcore.Slots
+	slots        *rocketcore.SlotView
 	closed       chan struct{}
 }
 
@@ -119,7 +119,7 @@ func (c *Service) find(shard image.ShardID) (*shardHosts, error) {
 		c.mu.Unlock()
 		return nil, group.ErrNotCoordinator
 	}
-	previous, slots := c.hosts[shard], store.Slots()
+	previous, slots := c.hosts[shard], store.Slots().View()
 	if err := c.stopped; err != nil {
 		c.mu.Unlock()
 		return nil, err

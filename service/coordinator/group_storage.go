@@ -37,17 +37,17 @@ func pendingKey(group string, producerID int64) string {
 	return pendingRecords + strconv.FormatInt(producerID, 10) + "/" + group
 }
 
-func (k groupStorage) Flush(ctx context.Context) error { return k.store.FlushOffsets(ctx) }
-func (k groupStorage) Groups() []string                { return k.groupsWithOld(k.store.Groups()) }
+func (k groupStorage) Flush(ctx context.Context) error { return k.store.Offsets().Flush(ctx) }
+func (k groupStorage) Groups() []string                { return k.groupsWithOld(k.store.Offsets().Groups()) }
 
 func (k groupStorage) HasOffsets(name string) bool {
-	return k.store.HasOffsets(name) || len(k.withOld(name, nil)) > 0
+	return k.store.Offsets().Has(name) || len(k.withOld(name, nil)) > 0
 }
 
 // Records yields the group records. It skips legacy names that are not valid UTF-8: their members rejoin under the
 // decoded name.
 func (k groupStorage) Records(yield func(name string, record []byte) error) error {
-	return k.store.States(GroupRecords, func(key string, value []byte) error {
+	return k.store.Records().Each(GroupRecords, func(key string, value []byte) error {
 		if !utf8.ValidString(key) {
 			return nil
 		}
@@ -57,7 +57,7 @@ func (k groupStorage) Records(yield func(name string, record []byte) error) erro
 
 // Pending yields the records of pending transactional offsets.
 func (k groupStorage) Pending(yield func(name string, producerID int64, record []byte) error) error {
-	return k.store.States(pendingRecords, func(key string, value []byte) error {
+	return k.store.Records().Each(pendingRecords, func(key string, value []byte) error {
 		id, name, _ := strings.Cut(strings.TrimPrefix(key, pendingRecords), "/")
 		producerID, err := strconv.ParseInt(id, 10, 64)
 		if err != nil {
@@ -77,7 +77,7 @@ func memberKey(name, member string) string {
 
 // Members yields the member records.
 func (k groupStorage) Members(yield func(name, member string, record []byte) error) error {
-	return k.store.States(memberRecords, func(key string, value []byte) error {
+	return k.store.Records().Each(memberRecords, func(key string, value []byte) error {
 		length, rest, _ := strings.Cut(strings.TrimPrefix(key, memberRecords), "/")
 		n, err := strconv.Atoi(length)
 		if err != nil || n < 0 || n >= len(rest) {
@@ -89,7 +89,7 @@ func (k groupStorage) Members(yield func(name, member string, record []byte) err
 
 // Locks yields the queue lock records.
 func (k groupStorage) Locks(yield func(name string, record []byte) error) error {
-	return group.EachLocks(k.store.States, yield)
+	return group.EachLocks(k.store.Records().Each, yield)
 }
 
 // Store applies the steps atomically, as one command.
@@ -127,7 +127,7 @@ func (k groupStorage) Store(ctx context.Context, term uint64, steps []group.Step
 			panic(fmt.Sprintf("unknown step type %T", s))
 		}
 	}
-	err := k.store.Coordinate(ctx, c)
+	err := k.store.Records().Write(ctx, c)
 	if err == nil {
 		err = k.forgetOld(ctx, steps)
 	}
@@ -141,7 +141,7 @@ func (k groupStorage) Store(ctx context.Context, term uint64, steps []group.Step
 }
 
 func (k groupStorage) Progress(name string, q message.Queue) (group.Progress, bool) {
-	if p, ok := k.store.CommittedOffset(name, q); ok {
+	if p, ok := k.store.Offsets().Get(name, q); ok {
 		return storedProgress(p), true
 	}
 	old := k.withOld(name, nil)
@@ -153,7 +153,7 @@ func (k groupStorage) Progress(name string, q message.Queue) (group.Progress, bo
 }
 
 func (k groupStorage) GroupOffsets(name string) []group.Progress {
-	stored := k.store.GroupOffsets(name)
+	stored := k.store.Offsets().OfGroup(name)
 	out := make([]group.Progress, len(stored))
 	for i, p := range stored {
 		out[i] = storedProgress(p)

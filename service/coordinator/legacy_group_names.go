@@ -37,7 +37,7 @@ func (k groupStorage) eachOldName(yield func(store *rocketcore.Store, old string
 		if !ok {
 			continue
 		}
-		for _, name := range store.Groups() {
+		for _, name := range store.Offsets().Groups() {
 			if !utf8.ValidString(name) {
 				yield(store, name)
 			}
@@ -49,7 +49,7 @@ func (k groupStorage) eachOldName(yield func(store *rocketcore.Store, old string
 func (k groupStorage) withOld(name string, have []group.Progress) []group.Progress {
 	var old []group.Progress
 	k.oldNames(name, func(store *rocketcore.Store, kept string) {
-		for _, p := range store.GroupOffsets(kept) {
+		for _, p := range store.Offsets().OfGroup(kept) {
 			old = append(old, storedProgress(p))
 		}
 	})
@@ -91,7 +91,7 @@ func (k groupStorage) forgetOld(ctx context.Context, steps []group.Step) error {
 			if err == nil {
 				c := rocketcore.NewChange(0)
 				forget(c, old)
-				err = store.Coordinate(ctx, c)
+				err = store.Records().Write(ctx, c)
 			}
 		})
 	}

@@ -82,7 +82,7 @@ func (c *Service) openIn(
 	for t := range c.env.Image().Topics() {
 		queues = append(queues, route.QueuesOn(t, shard)...)
 	}
-	for q, producers := range store.Producers(queues) {
+	for q, producers := range store.Queues().Producers(queues) {
 		for _, p := range producers {
 			if p.Transaction >= 0 {
 				open = append(open, restoredTransaction{

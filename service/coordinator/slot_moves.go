@@ -148,7 +148,7 @@ func (m *slotMove) copy(ctx context.Context) error {
 	began, bytes := m.env.Now(), 0
 	var imports []*rocketcore.SlotChange
 	if err := m.step(ctx, "seal", func(ctx context.Context) (err error) {
-		imports, err = m.store.SealSlots(ctx, m.count, m.slots)
+		imports, err = m.store.Slots().Seal(ctx, m.count, m.slots)
 		return err
 	}); err != nil {
 		return err
@@ -181,7 +181,7 @@ func (m *slotMove) cancel(ctx context.Context, cause error) error {
 // finish opens the slots in their shard, and deletes the other shard's copy.
 func (m *slotMove) finish(ctx context.Context) error {
 	if err := m.step(ctx, "open", func(ctx context.Context) error {
-		return m.store.ChangeSlots(ctx, m.change(rocketcore.OpenSlots))
+		return m.store.Slots().Change(ctx, m.change(rocketcore.OpenSlots))
 	}); err != nil {
 		return err
 	}
@@ -230,7 +230,7 @@ func (c *Service) serveSlotChange(ctx context.Context, from rpc.Origin, r *slotR
 	if !ok {
 		return struct{}{}, rocketcore.ErrNotLeader
 	}
-	return struct{}{}, store.ChangeSlots(ctx, &r.SlotChange)
+	return struct{}{}, store.Slots().Change(ctx, &r.SlotChange)
 }
 
 // SettleSlots opens the slots that were moving in a backup, and deletes their second copies. The restore has already
@@ -248,7 +248,7 @@ func SettleSlots(ctx context.Context, img *image.Image, stores map[image.ShardID
 				return fmt.Errorf("shard %d of a moving coordinator slot is not open", shard)
 			}
 			change := &rocketcore.SlotChange{Action: action, Count: int32(img.SlotCount()), Slots: slots}
-			if err := store.ChangeSlots(ctx, change); err != nil {
+			if err := store.Slots().Change(ctx, change); err != nil {
 				return err
 			}
 		}

@@ -108,7 +108,7 @@ func (c *Service) endLocally(
 		})
 	}
 	if len(queues) > 0 {
-		errs, err := found.store.EndTransaction(ctx, rocketcore.TransactionEnd{
+		errs, err := found.store.Transactions().End(ctx, rocketcore.TransactionEnd{
 			ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, Bumped: m.Bumped, CoordinatorEpoch: m.Epoch,
 			Commit: m.Commit,
 		}, queues)

@@ -20,13 +20,13 @@ const transactionRecords = "kafka.transaction/"
 
 // Records yields the records of all transactional ids.
 func (k transactionStorage) Records(yield func(id string, record []byte) error) error {
-	return k.store.States(transactionRecords, func(key string, value []byte) error {
+	return k.store.Records().Each(transactionRecords, func(key string, value []byte) error {
 		return yield(strings.TrimPrefix(key, transactionRecords), value)
 	})
 }
 
 // WaitCapacity waits until the shard's log accepts more proposals.
-func (k transactionStorage) WaitCapacity(ctx context.Context) { k.store.WaitCapacity(ctx) }
+func (k transactionStorage) WaitCapacity(ctx context.Context) { k.store.Records().WaitCapacity(ctx) }
 
 // Store proposes the writes as one command.
 func (k transactionStorage) Store(term uint64, writes []txn.Write) (txn.PendingWrite, error) {
@@ -38,7 +38,7 @@ func (k transactionStorage) Store(term uint64, writes []txn.Write) (txn.PendingW
 			c.Put(transactionRecords+w.ID, w.Record)
 		}
 	}
-	stored, err := k.store.CoordinateLater(c)
+	stored, err := k.store.Records().WriteLater(c)
 	return transactionWrite{stored}, txnCoordinatorError(err)
 }
 
@@ -62,7 +62,7 @@ func (k transactionStorage) EndLocally(term uint64, e *txn.End) func(context.Con
 			queues = append(queues, m.Queue)
 		}
 	}
-	ending := k.store.EndTransactionLater(term, rocketcore.TransactionEnd{
+	ending := k.store.Transactions().EndLater(term, rocketcore.TransactionEnd{
 		ProducerID: e.Producer.ID, ProducerEpoch: e.Producer.Epoch, CoordinatorEpoch: int32(term), Commit: e.Commit,
 		Bumped: e.Bumped,
 	}, queues)

@@ -106,6 +106,6 @@ func (d *Service) redirectResent(ctx context.Context, img *image.Image, c *failu
 
 // serveLeaseHolder returns the id of the last holder of a group's leases in a queue.
 func serveLeaseHolder(_ context.Context, at *route.Queue, group string) (uint64, error) {
-	progress, _ := at.Store.LeaseProgress(group, at.Queue)
+	progress, _ := at.Store.Leases().Progress(group, at.Queue)
 	return progress.Holder, nil
 }

@@ -86,7 +86,7 @@ func (d *Service) moveToNamed(
 		to = n // the partition that Kafka would choose
 	}
 	record.Timestamp = q.Store.Now()
-	_, err = q.Store.MoveLeased(ctx, q.Group, q.Queue.Queue, s.Offset, &rocketcore.Append{
+	_, err = q.Store.Leases().Move(ctx, q.Group, q.Queue.Queue, s.Offset, &rocketcore.Append{
 		Queue:         message.Queue{Topic: message.TopicID(t.ID), Number: to},
 		Batch:         message.Build([]message.Record{record}, message.BuildOptions{}),
 		LogAppendTime: d.router.SettingsOf(t).LogAppendTime,

@@ -38,7 +38,7 @@ func (d *Service) isRemoved(ctx context.Context, q *Source, at message.Offset) b
 // moveOne dead-letters one record. It reads the record regardless of its transaction's outcome, because share groups
 // receive uncommitted records by default.
 func (d *Service) moveOne(ctx context.Context, q *Source, s *rocketcore.ExhaustedRecord) error {
-	if _, open := q.Store.DeliveryCount(q.Group, q.Queue.Queue, s.Offset); !open {
+	if _, open := q.Store.Leases().DeliveryCount(q.Group, q.Queue.Queue, s.Offset); !open {
 		return nil // another request has moved it
 	}
 	img := d.env.Image()
@@ -64,7 +64,7 @@ func (d *Service) moveOne(ctx context.Context, q *Source, s *rocketcore.Exhauste
 	c.message.ReconsumeTimes += int32(s.DeliveryCount) - 1
 	a, to, err := d.prepare(ctx, c)
 	if err == nil {
-		_, err = to.Store.MoveLeased(ctx, q.Group, q.Queue.Queue, s.Offset, &a)
+		_, err = to.Store.Leases().Move(ctx, q.Group, q.Queue.Queue, s.Offset, &a)
 	}
 	if err == nil {
 		d.countFailure(c, false)

@@ -83,7 +83,7 @@ func appendOnce(
 	if err != nil || !stored.Duplicate || !c.origin.known {
 		return stored, err
 	}
-	record, _ := store.State(key)
+	record, _ := store.Records().Get(key)
 	had, ok := readFailure(record)
 	if !ok || !had.known || had.position == c.origin.position {
 		return stored, nil
@@ -122,11 +122,11 @@ func (d *Service) forgetFailuresOf(ctx context.Context, store *rocketcore.Store)
 		if n == 0 {
 			return nil
 		}
-		err := store.Coordinate(ctx, change)
+		err := store.Records().Write(ctx, change)
 		change, n = rocketcore.NewChange(0), 0
 		return err
 	}
-	err := store.States(failureRecords, func(key string, record []byte) error {
+	err := store.Records().Each(failureRecords, func(key string, record []byte) error {
 		group := strings.TrimPrefix(key[:strings.LastIndexByte(key, '/')], failureRecords)
 		if !d.failureExpired(group, record, now) {
 			return nil
@@ -161,6 +161,6 @@ func (d *Service) failureExpired(group string, record []byte, now int64) bool {
 	if err != nil {
 		return false
 	}
-	had, ok := store.CommittedOffset(group, failed.queue)
+	had, ok := store.Offsets().Get(group, failed.queue)
 	return ok && had.Offset > message.Offset(failed.offset)
 }

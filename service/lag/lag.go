@@ -70,7 +70,7 @@ func (s *Service) Local(ctx context.Context, p Position) *Lag {
 	position := p.Offset
 	if p.LeasedBy != "" {
 		// The committed offset follows the acknowledgements within a second.
-		if leased, ok := store.LeaseProgress(p.LeasedBy, p.Queue); ok && leased.Acknowledged > bounds.Start {
+		if leased, ok := store.Leases().Progress(p.LeasedBy, p.Queue); ok && leased.Acknowledged > bounds.Start {
 			position = max(position, leased.Acknowledged)
 		}
 	}

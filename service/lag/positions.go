@@ -61,7 +61,7 @@ func (s *Service) Knows(ctx context.Context, name string) bool {
 func (s *Service) serveMembers(_ context.Context, _ rpc.Origin, r *membersRequest) (Membership, error) {
 	m, err := s.localMembers(r.Group)
 	if store, ok := s.env.Store(s.env.Image().Slot(r.Group)); ok {
-		m.HasOffsets = len(store.GroupOffsets(r.Group)) > 0
+		m.HasOffsets = len(store.Offsets().OfGroup(r.Group)) > 0
 	}
 	return m, err
 }

@@ -2,7 +2,7 @@
 // and acknowledges each one; the others are redelivered and finally dead-lettered. Kafka's share groups and RocketMQ's
 // POP consumers both work this way, and a share group and a POP group with the same name are one group.
 //
-// Leases are state of the queue's shard (rocketcore.Store.Acquire). This package adds the acquire loop, and keeps
+// Leases are state of the queue's shard (rocketcore.Leases.Acquire). This package adds the acquire loop, and keeps
 // leases consistent with the group's committed offsets.
 package lease
 
@@ -112,7 +112,7 @@ func (m *Manager) Try(ctx context.Context, f *Fetch) (done bool, err error) {
 			continue
 		}
 		a.Try = holding // waiting for one queue while holding another could deadlock
-		switch pending, err := s.Store.Acquire(ctx, &a); {
+		switch pending, err := s.Store.Leases().Acquire(ctx, &a); {
 		case err == nil:
 			s.pending, holding = pending, holding || pending.Proposed()
 		case !errors.Is(err, rocketcore.ErrBusy):
@@ -154,7 +154,7 @@ func (m *Manager) Wait(ctx context.Context, f *Fetch, poll route.Poll) (err erro
 				continue
 			}
 			a, _ := f.acquisition(i)
-			waiter.Watch(s.Store, &a)
+			waiter.Watch(s.Store.Leases(), &a)
 		}
 		idle := worktime.Pause(ctx)
 		select {

@@ -174,14 +174,14 @@ func (m *Manager) reconcileLeases(
 // reconcileQueue moves a queue's leases to the committed offset or, if the commit is merely behind, commits the
 // acknowledged offset.
 func (m *Manager) reconcileQueue(ctx context.Context, at *route.Queue, group string, c *offsets.Offset) error {
-	leases, ok := at.Store.LeaseProgress(group, at.Queue)
+	leases, ok := at.Store.Leases().Progress(group, at.Queue)
 	switch to := message.Offset(c.Offset); {
 	case !ok || to == leases.Acknowledged && (c.Leased || leases.InFlight == 0):
 		return nil
 	case !c.Leased:
-		return at.Store.SeekLeases(ctx, group, at.Queue, rocketcore.Restart, to)
+		return at.Store.Leases().Seek(ctx, group, at.Queue, rocketcore.Restart, to)
 	case to > leases.Acknowledged: // some members still pull
-		return at.Store.SeekLeases(ctx, group, at.Queue, rocketcore.Advance, to)
+		return at.Store.Leases().Seek(ctx, group, at.Queue, rocketcore.Advance, to)
 	}
 	m.CommitAcknowledged(at, group)
 	return nil
@@ -190,7 +190,7 @@ func (m *Manager) reconcileQueue(ctx context.Context, at *route.Queue, group str
 // CommitAcknowledged commits the offset below which a group has acknowledged all messages of a queue. It does not wait:
 // if the commit is lost in a crash, the queue's next leader repeats it.
 func (m *Manager) CommitAcknowledged(at *route.Queue, group string) {
-	leases, ok := at.Store.LeaseProgress(group, at.Queue)
+	leases, ok := at.Store.Leases().Progress(group, at.Queue)
 	if !ok {
 		return
 	}
@@ -205,7 +205,7 @@ func (m *Manager) CommitAcknowledged(at *route.Queue, group string) {
 // That is the case if other members recently popped from the queue, or if the consumer is pulling their unacknowledged
 // messages.
 func (m *Manager) FollowsLeases(at *route.Queue, group string, offset int64) bool {
-	leases, ok := at.Store.LeaseProgress(group, at.Queue)
+	leases, ok := at.Store.Leases().Progress(group, at.Queue)
 	if !ok {
 		return false
 	}
@@ -227,7 +227,7 @@ func (m *Manager) sweepLeases(ctx context.Context) {
 	defer cancel()
 	committed := map[string]map[message.Queue]*offsets.Offset{}
 	for s, store := range m.router.LedShards(m.env.Image()) {
-		for _, leases := range store.ListLeaseProgress("") {
+		for _, leases := range store.Leases().ListProgress("") {
 			at := route.Queue{Store: store, Shard: s, Queue: leases.Queue}
 			if err := m.sweepQueue(ctx, &at, &leases, committed); err != nil {
 				m.env.Log.Warn("failed to reconcile leases with committed offsets; retrying", "group", leases.Group,
@@ -245,7 +245,7 @@ func (m *Manager) sweepQueue(
 	idle := idleSince(at.Store, leases)
 	switch {
 	case leases.InFlight == 0 && idle > leaseRetention:
-		return at.Store.SeekLeases(ctx, leases.Group, leases.Queue, rocketcore.Forget, 0)
+		return at.Store.Leases().Seek(ctx, leases.Group, leases.Queue, rocketcore.Forget, 0)
 	case leases.InFlight == 0 || idle < progressMemory:
 		m.CommitAcknowledged(at, leases.Group)
 		return nil
@@ -259,7 +259,7 @@ func (m *Manager) sweepQueue(
 	}
 	if stored[leases.Queue] == nil { // an operator deleted the offset; the next pop starts over
 		if idle > leaseRetention {
-			return at.Store.SeekLeases(ctx, leases.Group, leases.Queue, rocketcore.Forget, 0)
+			return at.Store.Leases().Seek(ctx, leases.Group, leases.Queue, rocketcore.Forget, 0)
 		}
 		return nil
 	}

@@ -26,7 +26,7 @@ type pulledQueue struct {
 func (m *Manager) LeasedEnd(
 	ctx context.Context, at *route.Queue, group string, offset int64, broadcasting func() bool,
 ) (message.Offset, error) {
-	leases, ok := at.Store.LeaseProgress(group, at.Queue)
+	leases, ok := at.Store.Leases().Progress(group, at.Queue)
 	if !ok || leases.InFlight == 0 || message.Offset(offset) >= leases.Next || broadcasting() {
 		return 0, nil
 	}
@@ -51,7 +51,7 @@ func (m *Manager) LeasedEnd(
 		if err := m.reconcilePulled(ctx, g, at, group, c); err != nil {
 			return 0, err
 		}
-		leases, _ = at.Store.LeaseProgress(group, at.Queue)
+		leases, _ = at.Store.Leases().Progress(group, at.Queue)
 		last.checked = now
 	}
 	last.offset = offset
@@ -72,7 +72,7 @@ func (m *Manager) reconcilePulled(
 		return m.reconcileQueue(ctx, at, group, c)
 	}
 	delete(g.checked, at.Queue)
-	return at.Store.SeekLeases(ctx, group, at.Queue, rocketcore.Forget, 0)
+	return at.Store.Leases().Seek(ctx, group, at.Queue, rocketcore.Forget, 0)
 }
 
 // CommitPulled commits a pull consumer's offset asynchronously. Without rewind it never lowers the offset, because a

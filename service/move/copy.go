@@ -148,22 +148,22 @@ func (c *copier) incoming() rocketcore.QueueMove {
 func (c *copier) prepare(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if err := c.store.Settle(ctx); err != nil {
+	if err := c.store.Moves().Settle(ctx); err != nil {
 		return err
 	}
-	switch state := c.store.MoveOf(c.queue); {
+	switch state := c.store.Moves().Of(c.queue); {
 	case state == c.incoming():
 	case state.Phase == rocketcore.Installing && state.Move == c.move:
 		err = c.uninstall(ctx, state)
 	case state.Phase == rocketcore.NotMoving || state.Phase == rocketcore.Departed:
 		c.timers = timers{}
-		err = c.store.ChangeMove(ctx, c.queue, state, c.incoming())
+		err = c.store.Moves().Change(ctx, c.queue, state, c.incoming())
 	default:
 		return errors.New("the target shard is still completing an earlier move of the partition")
 	}
 	if err == nil {
 		c.after(stepOpened)
-		c.writer, err = c.store.MirrorWriter(c.queue, c.move)
+		c.writer, err = c.store.Mirrors().Writer(c.queue, c.move)
 	}
 	return err
 }
@@ -177,7 +177,7 @@ func (c *copier) uninstall(ctx context.Context, state rocketcore.QueueMove) erro
 	if m := moveOf(c.env.Image(), c.queue); m == nil || m.ID != c.move {
 		return errors.New("the move has ended")
 	}
-	return c.store.ChangeMove(ctx, c.queue, state, c.incoming())
+	return c.store.Moves().Change(ctx, c.queue, state, c.incoming())
 }
 
 // discard deletes the copy.
@@ -185,7 +185,7 @@ func (c *copier) discard(ctx context.Context) error {
 	if err := c.prepare(ctx); err != nil {
 		return err
 	}
-	return c.store.ChangeMove(ctx, c.queue, c.incoming(),
+	return c.store.Moves().Change(ctx, c.queue, c.incoming(),
 		rocketcore.QueueMove{Phase: rocketcore.Departed, Move: c.move})
 }
 
@@ -215,7 +215,7 @@ func (c *copier) copyRecords(ctx context.Context) (*records, error) {
 	if err := c.awaitThrottle(ctx); err != nil {
 		return nil, err
 	}
-	own, err := c.store.Summary(c.queue)
+	own, err := c.store.Queues().Summary(c.queue)
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +250,7 @@ func (c *copier) copyRecords(ctx context.Context) (*records, error) {
 		return nil, err
 	}
 	if own.Start < got.Start {
-		if _, err := c.store.Trim(ctx, c.queue, got.Start); err != nil {
+		if _, err := c.store.Queues().Trim(ctx, c.queue, got.Start); err != nil {
 			return nil, err
 		}
 	}

@@ -34,7 +34,7 @@ func (c *copier) handOver(ctx context.Context) (waiting string, err error) {
 	c.report(placement.Switching, "")
 	c.after(stepAttempted)
 	installing := rocketcore.QueueMove{Phase: rocketcore.Installing, Move: c.move, Attempt: begun.Attempt}
-	if err := c.store.ChangeMove(ctx, c.queue, c.incoming(), installing); err != nil {
+	if err := c.store.Moves().Change(ctx, c.queue, c.incoming(), installing); err != nil {
 		return "", err
 	}
 	c.after(stepInstalling)
@@ -77,14 +77,14 @@ func (c *copier) install(ctx context.Context) (term int64, err error) {
 	for part, more := 0, true; more; part++ {
 		state, err := callSource(ctx, c, c.state, &stateRequest{c.call(), part})
 		if err == nil && len(state.Part) > 0 {
-			err = c.store.InstallState(ctx, state.Part)
+			err = c.store.Moves().InstallState(ctx, state.Part)
 		}
 		more = state.More
 		if err != nil {
 			return 0, err
 		}
 	}
-	own, err := c.store.Summary(c.queue)
+	own, err := c.store.Queues().Summary(c.queue)
 	switch {
 	case err != nil:
 		return 0, err

@@ -60,7 +60,7 @@ func (s *Service) Lead(ctx context.Context, term leader.Term) {
 		}
 	}()
 	for ctx.Err() == nil {
-		moved := store.MovesChanged()
+		moved := store.Moves().Changed()
 		img := s.env.Image()
 		changed := s.env.Changed(img.Version())
 		again, err := l.reconcile(ctx, img)
@@ -87,7 +87,7 @@ func (l *shardLeader) reconcile(ctx context.Context, img *image.Image) (again ti
 	l.startCopiers(ctx, img)
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
-	moving, _ := l.store.Moves()
+	moving, _ := l.store.Moves().Active()
 	errs := make([]error, len(moving))
 	var resolving sync.WaitGroup
 	for i, q := range slices.SortedFunc(maps.Keys(moving), message.Queue.Compare) {
@@ -133,9 +133,9 @@ func (l *shardLeader) resolve(ctx context.Context, img *image.Image, q message.Q
 		return nil // its copier is at work
 	case l.holds(img, q):
 		defer l.after(stepResumed)
-		return l.store.ChangeMove(ctx, q, state, rocketcore.QueueMove{})
+		return l.store.Moves().Change(ctx, q, state, rocketcore.QueueMove{})
 	case !sealed:
-		return l.store.ChangeMove(ctx, q, state, rocketcore.QueueMove{Phase: rocketcore.Departed, Move: state.Move})
+		return l.store.Moves().Change(ctx, q, state, rocketcore.QueueMove{Phase: rocketcore.Departed, Move: state.Move})
 	}
 	_, leaving, err := l.attached(ctx, q)
 	if err != nil {
@@ -145,7 +145,7 @@ func (l *shardLeader) resolve(ctx context.Context, img *image.Image, q message.Q
 	if l.Departed != nil {
 		defer l.Departed()
 	}
-	return l.store.Depart(ctx, q, state, leaving)
+	return l.store.Moves().Depart(ctx, q, state, leaving)
 }
 
 func (l *shardLeader) attached(ctx context.Context, q message.Queue) ([]rocketcore.MovedRecord, []string, error) {
@@ -240,7 +240,7 @@ func (l *shardLeader) checkTombstones(ctx context.Context, img *image.Image) err
 		return !exists || l.holds(img, q)
 	}
 	if needed {
-		tombstones := l.store.Tombstones()
+		tombstones := l.store.Moves().Tombstones()
 		maps.DeleteFunc(tombstones, func(q message.Queue, _ rocketcore.QueueMove) bool { return !obsolete(img, q) })
 		if len(tombstones) > 0 {
 			if err := l.env.Barrier(ctx); err != nil {
@@ -251,7 +251,7 @@ func (l *shardLeader) checkTombstones(ctx context.Context, img *image.Image) err
 			if !obsolete(l.env.Image(), q) {
 				continue
 			}
-			if err := l.store.ChangeMove(ctx, q, tombstones[q], rocketcore.QueueMove{}); err != nil {
+			if err := l.store.Moves().Change(ctx, q, tombstones[q], rocketcore.QueueMove{}); err != nil {
 				return err
 			}
 		}

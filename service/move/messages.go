@@ -25,7 +25,7 @@ type recordsHead struct {
 	Term int64
 	Now  int64          // the source's clock, ms
 	Next message.Offset // after the batches, and after any gap that follows them
-	// Recalled is the result of rocketcore.Store.RecalledSince.
+	// Recalled is the result of rocketcore.Timers.RecalledSince.
 	Recalled     []int64
 	RecallsKnown bool
 	// Ranges, with the Epochs of their records, replace the batches if the target can adopt them.

@@ -51,7 +51,7 @@ func (l *shardLeader) forgetSeals() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.seals, func(q message.Queue, s *seal) bool {
-		ended := l.store.MoveOf(q).Phase != rocketcore.Sealed
+		ended := l.store.Moves().Of(q).Phase != rocketcore.Sealed
 		if ended {
 			l.pause.Observe(time.Since(s.began).Seconds())
 		}
@@ -83,7 +83,7 @@ func (s *Service) open(ctx context.Context, shard image.ShardID, c *call) (sourc
 	}
 	t, _ := img.TopicByID(image.UUID(c.Queue.Topic))
 	at, _ := route.PartitionOf(img, t, c.Queue.Number)
-	state := l.store.MoveOf(c.Queue)
+	state := l.store.Moves().Of(c.Queue)
 	if state.Arriving() || state.Phase == rocketcore.Departed {
 		return source{}, fault.New(fault.Unavailable, "the source shard is still completing an earlier move")
 	}
@@ -95,7 +95,7 @@ func (s *Service) open(ctx context.Context, shard image.ShardID, c *call) (sourc
 		return source{}, rocketcore.ErrStaleMove
 	}
 	if state != sealed {
-		if err := l.store.ChangeMove(ctx, c.Queue, state, sealed); err != nil {
+		if err := l.store.Moves().Change(ctx, c.Queue, state, sealed); err != nil {
 			return source{}, err
 		}
 		s.after(stepSealed)
@@ -122,7 +122,7 @@ func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, r *recordsR
 		return out, err
 	}
 	// The summary comes first, so that the read and the recalls cover at least as much.
-	if out.QueueSummary, err = src.store.Summary(r.Queue); err != nil {
+	if out.QueueSummary, err = src.store.Queues().Summary(r.Queue); err != nil {
 		return out, err
 	}
 	_, term := src.store.Log().Leader()
@@ -130,7 +130,7 @@ func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, r *recordsR
 	out.Term = int64(term)
 	out.Now = src.store.Now()
 	if r.Recalls != 0 {
-		out.Recalled, out.RecallsKnown = src.store.RecalledSince(r.Queue, r.Recalls)
+		out.Recalled, out.RecallsKnown = src.store.Timers().RecalledSince(r.Queue, r.Recalls)
 	}
 	out.Next = max(r.From, out.Start)
 	if out.Next >= out.End {
@@ -157,7 +157,7 @@ func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, r *recordsR
 			})
 		}
 	}
-	after, err := src.store.Summary(r.Queue)
+	after, err := src.store.Queues().Summary(r.Queue)
 	out.Compacted = after.Compacted
 	return out, err
 }
@@ -193,7 +193,7 @@ func (s *Service) serveHidden(ctx context.Context, from rpc.Origin, r *hiddenReq
 	if r.Prepared {
 		return preparedPage(ctx, src.store, r)
 	}
-	list, err := src.store.Delayed(ctx, rocketcore.DelayedOptions{
+	list, err := src.store.Timers().List(ctx, rocketcore.DelayedOptions{
 		Queues: []message.Queue{r.Queue}, From: r.DueFrom, Until: r.DueUntil, StoredAfter: r.StoredAfter,
 		StoredUntil: r.StoredUntil, After: rocketcore.Delayed{Due: r.After.Due, Position: r.After.Position},
 		Limit: pageTimers,
@@ -205,7 +205,7 @@ func (s *Service) serveHidden(ctx context.Context, from rpc.Origin, r *hiddenReq
 			break
 		}
 		d := &list[i]
-		f, err := src.store.ReadDelayed(ctx, *d)
+		f, err := src.store.Timers().Read(ctx, *d)
 		if err == nil {
 			out.add(&f, rocketcore.HiddenCopy{Part: rocketcore.Part{Due: d.Due, IDHash: d.IDHash}})
 		} else if !errors.Is(err, rocketcore.ErrNotFound) { // recalled meanwhile, or removed by a repair
@@ -219,7 +219,7 @@ func (s *Service) serveHidden(ctx context.Context, from rpc.Origin, r *hiddenReq
 const pageTimers = 1000
 
 func preparedPage(ctx context.Context, store *rocketcore.Store, r *hiddenRequest) (out hiddenPage, err error) {
-	for _, h := range store.PreparedIn(r.Queue) {
+	for _, h := range store.HalfMessages().InQueue(r.Queue) {
 		if h.Position <= r.After.Position {
 			continue
 		}
@@ -227,7 +227,7 @@ func preparedPage(ctx context.Context, store *rocketcore.Store, r *hiddenRequest
 		if out.More {
 			break
 		}
-		f, err := store.ReadPrepared(ctx, h)
+		f, err := store.HalfMessages().Read(ctx, h)
 		if err != nil {
 			return out, err
 		}
@@ -243,7 +243,7 @@ type stateRequest struct {
 	Part int
 }
 
-// statePart is a part for rocketcore.Store.InstallState, or empty if there is no state.
+// statePart is a part for rocketcore.Moves.InstallState, or empty if there is no state.
 type statePart struct {
 	Part []byte
 	More bool
@@ -261,7 +261,7 @@ func (s *Service) serveState(ctx context.Context, from rpc.Origin, r *stateReque
 	if r.Part == 0 {
 		attached, _, err := src.attached(ctx, r.Queue)
 		if err == nil {
-			parts, err = src.store.ExportState(r.Queue, r.Attempt, attached)
+			parts, err = src.store.Moves().ExportState(r.Queue, r.Attempt, attached)
 		}
 		if err != nil || len(parts) == 0 {
 			return statePart{}, err

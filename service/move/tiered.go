@@ -29,7 +29,7 @@ func (src *source) tiered(
 	if len(ranges) == 0 {
 		return nil, nil
 	}
-	epochs, mirrored := src.store.MirroredEpochs(q)
+	epochs, mirrored := src.store.Mirrors().Epochs(q)
 	for i := range ranges {
 		r := &ranges[i]
 		if r.To > mirrored {
@@ -52,12 +52,12 @@ func (c *copier) adopt(ctx context.Context, got *records) (err error) {
 	if err := c.writer.Wait(ctx); err != nil {
 		return err
 	}
-	if err := c.store.AdoptEpochs(ctx, c.queue, c.incoming(), got.Epochs); err != nil {
+	if err := c.store.Moves().AdoptEpochs(ctx, c.queue, c.incoming(), got.Epochs); err != nil {
 		return err
 	}
 	if err := c.store.Tiers().AdoptRanges(ctx, c.queue, got.Start, got.Ranges); err != nil {
 		return err
 	}
-	c.writer, err = c.store.MirrorWriter(c.queue, c.move)
+	c.writer, err = c.store.Mirrors().Writer(c.queue, c.move)
 	return err
 }

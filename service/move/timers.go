@@ -30,7 +30,7 @@ const horizonLead = 5 * time.Second
 
 // copyTimers brings the delayed batches up to the state of a response, and in a handover also those that are due soon.
 func (c *copier) copyTimers(ctx context.Context, got *records) error {
-	own, err := c.store.Summary(c.queue)
+	own, err := c.store.Queues().Summary(c.queue)
 	if err != nil {
 		return err
 	}
@@ -82,9 +82,9 @@ func (c *copier) recallCopies(ctx context.Context, r timerRange) error {
 		Queues: []message.Queue{c.queue}, From: r.DueFrom, Until: r.DueUntil, Limit: pageTimers,
 	}
 	for {
-		list, err := c.store.Delayed(ctx, o)
+		list, err := c.store.Timers().List(ctx, o)
 		if err == nil && len(list) > 0 {
-			_, err = c.store.Recall(ctx, list...)
+			_, err = c.store.Timers().Recall(ctx, list...)
 		}
 		if err != nil || len(list) < pageTimers {
 			return err
@@ -102,7 +102,7 @@ func (c *copier) copyHidden(ctx context.Context, r hiddenRequest) error {
 		r.call = c.call()
 		page, err := callSource(ctx, c, c.hidden, &r)
 		if err == nil {
-			err = c.store.CopyHidden(ctx, c.queue, page.batches)
+			err = c.store.Moves().CopyHidden(ctx, c.queue, page.batches)
 		}
 		c.account(page.bytes())
 		if err != nil || !page.More {

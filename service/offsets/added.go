@@ -26,7 +26,7 @@ const AddedMetadata = "added"
 // Positions returns a group's committed offsets in a replica of its coordinator's shard, together with its positions
 // in added partitions, in order of queues.
 func Positions(img *image.Image, store *rocketcore.Store, group string) []rocketcore.CommittedOffset {
-	return withAdded(img, store.GroupOffsets(group), store.Baselines(group))
+	return withAdded(img, store.Offsets().OfGroup(group), store.Offsets().Baselines(group))
 }
 
 // Position is Positions for one queue, which the image need not know yet.
@@ -34,10 +34,10 @@ func Position(store *rocketcore.Store, group string, q message.Queue) (rocketcor
 	if q.Number < 0 {
 		return rocketcore.CommittedOffset{}, false
 	}
-	if stored, ok := store.CommittedOffset(group, q); ok {
+	if stored, ok := store.Offsets().Get(group, q); ok {
 		return stored, true
 	}
-	baseline, ok := store.CommittedOffset(group, rocketcore.BaselineQueue(q.Topic))
+	baseline, ok := store.Offsets().Get(group, rocketcore.BaselineQueue(q.Topic))
 	return addedPosition(q, &baseline), ok && message.Offset(q.Number) >= baseline.Offset
 }
 
@@ -83,7 +83,7 @@ func missingBaseline(img *image.Image, store *rocketcore.Store, group string, to
 		return 0, false
 	}
 	if store != nil {
-		if _, stored := store.CommittedOffset(group, rocketcore.BaselineQueue(topic)); stored {
+		if _, stored := store.Offsets().Get(group, rocketcore.BaselineQueue(topic)); stored {
 			return 0, false
 		}
 	}

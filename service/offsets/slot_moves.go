@@ -54,7 +54,7 @@ func (o Store) isRouted() bool {
 func (s *Service) buffer(img *image.Image, shard image.ShardID, group string, item rocketcore.CommittedOffset) {
 	if on, ok := img.Shard(shard); ok {
 		if o := s.storeOn(on, group); o.local != nil {
-			o.local.CommitLater(group, item)
+			o.local.Offsets().CommitLater(group, item)
 			return
 		}
 	}
@@ -79,7 +79,7 @@ func (s *Service) reroute(ctx context.Context) error {
 		}
 		if store, ok := s.env.Store(from); !ok {
 			s.rerouteFrom(img, from, nil)
-		} else if err := store.PauseFlushes(ctx, func() { s.rerouteFrom(img, from, store) }); err != nil {
+		} else if err := store.Offsets().PauseFlushes(ctx, func() { s.rerouteFrom(img, from, store) }); err != nil {
 			return err
 		}
 	}
@@ -98,7 +98,7 @@ func (s *Service) rerouteFrom(img *image.Image, from image.ShardID, local *rocke
 	}
 	if local != nil {
 		left := func(group string, _ message.Queue) bool { return img.Slot(group) != from }
-		for _, c := range local.WithdrawCommits(left) {
+		for _, c := range local.Offsets().WithdrawCommits(left) {
 			s.buffer(img, s.routes.of(img, c.Group, from), c.Group, c.Offset)
 		}
 	}
@@ -140,9 +140,9 @@ func (o Store) follow(ctx context.Context, op func(Store) error) error {
 
 // whileHeld runs an operation on the local replica, and fails unless the replica held the group throughout.
 func (o Store) whileHeld(op func() error) error {
-	slots := o.local.Slots()
+	slots := o.local.Slots().View()
 	err := op()
-	if err == nil && (o.local.Slots() != slots || !slots.Holds(o.group)) {
+	if err == nil && (o.local.Slots().View() != slots || !slots.Holds(o.group)) {
 		return o.moved()
 	}
 	return err
@@ -153,16 +153,16 @@ func (o Store) moved() error { return fmt.Errorf("group %.100q: %w", o.group, ro
 // storeForwarded stores the one-way commits of another node. It returns the groups whose commits may not be stored
 // because of a move. The sender keeps those.
 func (o Store) storeForwarded(ctx context.Context, commits []Offset) (moved []string, err error) {
-	slots := o.local.Slots()
+	slots := o.local.Slots().View()
 	for i := range commits {
 		q := &commits[i]
-		o.local.CommitLater(q.Group, rocketcore.CommittedOffset{
+		o.local.Offsets().CommitLater(q.Group, rocketcore.CommittedOffset{
 			Queue: q.QueueID(), Offset: message.Offset(q.Offset), LeaderEpoch: -1, Rewind: q.Rewind,
 			FromLeases: q.Leased,
 		})
 	}
-	err = o.local.FlushOffsets(ctx)
-	uncertain := errors.Is(err, rocketcore.ErrSlotMoved) || o.local.Slots() != slots
+	err = o.local.Offsets().Flush(ctx)
+	uncertain := errors.Is(err, rocketcore.ErrSlotMoved) || o.local.Slots().View() != slots
 	rejected := map[remoteCommit]bool{}
 	for i := range commits {
 		if q := &commits[i]; uncertain || !slots.Holds(q.Group) {
@@ -171,7 +171,7 @@ func (o Store) storeForwarded(ctx context.Context, commits []Offset) (moved []st
 		}
 	}
 	if len(moved) > 0 {
-		o.local.WithdrawCommits(func(group string, q message.Queue) bool { return rejected[remoteCommit{group, q}] })
+		o.local.Offsets().WithdrawCommits(func(group string, q message.Queue) bool { return rejected[remoteCommit{group, q}] })
 	}
 	if uncertain {
 		err = nil

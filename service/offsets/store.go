@@ -118,8 +118,8 @@ func (o Store) List(ctx context.Context, group string) ([]Offset, error) {
 			return err
 		}
 		return o.read(ctx, func() {
-			committed = o.local.GroupOffsets(group)
-			baselines = o.local.Baselines(group)
+			committed = o.local.Offsets().OfGroup(group)
+			baselines = o.local.Offsets().Baselines(group)
 		})
 	})
 	if err != nil {
@@ -186,7 +186,7 @@ func (o Store) read(ctx context.Context, f func()) error {
 	})
 }
 
-// CommitLater is rocketcore.Store.CommitLater.
+// CommitLater is rocketcore.Offsets.CommitLater.
 func (o Store) CommitLater(group string, item rocketcore.CommittedOffset) {
 	s := o.service
 	s.routes.mu.RLock()
@@ -237,7 +237,7 @@ func (o Store) flushReplica(ctx context.Context, replica *rocketcore.Store) erro
 	if replica == nil {
 		return nil
 	}
-	return o.whileHeld(func() error { return replica.FlushOffsets(ctx) })
+	return o.whileHeld(func() error { return replica.Offsets().Flush(ctx) })
 }
 
 // Set stores offsets of a group, whether they are higher or lower than those before.
@@ -263,7 +263,7 @@ func (o Store) Put(ctx context.Context, group string, offsets map[message.Queue]
 			c.Commit(group,
 				rocketcore.CommittedOffset{Queue: q, Offset: message.Offset(at), LeaderEpoch: -1, FromLeases: leased})
 		}
-		return o.local.Coordinate(ctx, c.Change)
+		return o.local.Records().Write(ctx, c.Change)
 	})
 }
 
@@ -275,7 +275,7 @@ func (o Store) Delete(ctx context.Context, group string, queues []message.Queue)
 	}
 	return o.follow(ctx, func(o Store) error {
 		if o.local != nil {
-			return o.local.DeleteOffsets(ctx, group, queues)
+			return o.local.Offsets().Delete(ctx, group, queues)
 		}
 		_, err := o.call(ctx, m)
 		return err

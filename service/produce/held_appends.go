@@ -43,7 +43,7 @@ func (p *Service) AppendHeld(ctx context.Context, id string, add bool, appends [
 				producer.ID, h.Batch.ProducerID())
 			continue
 		}
-		open, applied, err := h.store.InTransaction(ctx, h.Queue, producer.ID, h.Batch.ProducerEpoch())
+		open, applied, err := h.store.Transactions().IsOpen(ctx, h.Queue, producer.ID, h.Batch.ProducerEpoch())
 		if a.Err = err; err == nil && !open {
 			h.Verified = rocketcore.Verification{CheckedAt: applied, Strict: add}
 			if len(toVerify) == 0 {

@@ -129,11 +129,11 @@ func (p *Service) endMoved(ctx context.Context, from image.ShardID, d movedDecis
 
 // serveEndByID decides the half message of a queue that has a unique id.
 func (p *Service) serveEndByID(ctx context.Context, at *route.Queue, d movedDecision) (found bool, err error) {
-	for _, h := range at.Store.PreparedIn(at.Queue) {
+	for _, h := range at.Store.HalfMessages().InQueue(at.Queue) {
 		if h.Group != d.Group {
 			continue
 		}
-		batch, err := at.Store.ReadPrepared(ctx, h)
+		batch, err := at.Store.HalfMessages().Read(ctx, h)
 		if IsDecided(err) {
 			continue
 		}
@@ -150,7 +150,7 @@ func (p *Service) serveEndByID(ctx context.Context, at *route.Queue, d movedDeci
 		if err := p.guard.AuthorizeFound(&d.Caller, image.Write, at.Topic.Name); err != nil {
 			return false, err
 		}
-		err = at.Store.Decide(ctx, h.Position, d.Outcome, message.Queue{})
+		err = at.Store.HalfMessages().Decide(ctx, h.Position, d.Outcome, message.Queue{})
 		return err == nil, err
 	}
 	return false, nil

@@ -60,7 +60,7 @@ func (p *Service) Recall(ctx context.Context, r *Recall) (string, error) {
 	}
 	outcome := rocketcore.RecallTooLate
 	if found != nil {
-		outcomes, err := store.Recall(ctx, *found)
+		outcomes, err := store.Timers().Recall(ctx, *found)
 		if err != nil {
 			return "", err
 		}
@@ -109,7 +109,7 @@ func findPending(
 		return nil, nil
 	}
 	found, err := FindDelayed(ctx, store, queues, h)
-	departed := func(q message.Queue) bool { return store.MoveOf(q).Phase == rocketcore.Departed }
+	departed := func(q message.Queue) bool { return store.Moves().Of(q).Phase == rocketcore.Departed }
 	if err == nil && found == nil && slices.ContainsFunc(queues, departed) { // this node's metadata is behind
 		return nil, rocketcore.ErrMoving
 	}
@@ -180,7 +180,7 @@ func FindDelayed(
 		o.IDHash = nil
 	}
 	for {
-		list, err := store.Delayed(ctx, o)
+		list, err := store.Timers().List(ctx, o)
 		if err != nil || len(list) == 0 {
 			return nil, err
 		}
@@ -215,7 +215,7 @@ func (h *DelayedRef) position() (message.Position, bool) {
 
 // isDelayed reports whether a delayed batch contains a message with the unique key.
 func isDelayed(ctx context.Context, store *rocketcore.Store, d *rocketcore.Delayed, uniqKey string) (bool, error) {
-	found, err := store.ReadDelayed(ctx, *d)
+	found, err := store.Timers().Read(ctx, *d)
 	if err != nil {
 		return false, err
 	}

@@ -121,15 +121,15 @@ func (p *Service) endIn(
 	ctx context.Context, store *rocketcore.Store, e *EndTransaction, outcome rocketcore.Outcome,
 ) error {
 	at := message.Position(e.Position)
-	h, err := store.Prepared(at)
+	h, err := store.HalfMessages().Get(at)
 	if errors.Is(err, rocketcore.ErrNotPrepared) { // a new leader may not have applied it yet
 		if err := store.Barrier(ctx); err != nil {
 			return err
 		}
-		h, err = store.Prepared(at)
+		h, err = store.HalfMessages().Get(at)
 	}
 	if _, decided := errors.AsType[*rocketcore.DecidedError](err); decided {
-		return store.Decide(ctx, at, outcome, message.Queue{}) // only compares the outcomes
+		return store.HalfMessages().Decide(ctx, at, outcome, message.Queue{}) // only compares the outcomes
 	}
 	if err != nil {
 		return err
@@ -147,5 +147,5 @@ func (p *Service) endIn(
 		return fault.New(fault.Internal, "the transactional message at %s belongs to producer group %q, not %q", at,
 			h.Group, fault.Clip(e.Group))
 	}
-	return store.Decide(ctx, at, outcome, message.Queue{})
+	return store.HalfMessages().Decide(ctx, at, outcome, message.Queue{})
 }

@@ -71,7 +71,7 @@ func (p *Service) RunChecks(ctx context.Context, producers Producers) {
 func (p *Service) checkPrepared(ctx context.Context, producers Producers) {
 	img, oldest := p.env.Image(), time.Duration(0)
 	for s, store := range p.router.LedShards(img) {
-		due, age := store.DueChecks(p.env.Options().TransactionInterval, maxChecksPerRound)
+		due, age := store.HalfMessages().DueChecks(p.env.Options().TransactionInterval, maxChecksPerRound)
 		oldest = max(oldest, age)
 		if len(due) == 0 {
 			continue
@@ -97,7 +97,7 @@ func (p *Service) checkDue(
 		}
 		due = slices.DeleteFunc(due, enough)
 	}
-	counted, err := store.CheckPrepared(ctx, due)
+	counted, err := store.HalfMessages().Check(ctx, due)
 	for _, h := range counted {
 		p.sendCheck(ctx, producers(h.Group, image.UUID(h.Key.Topic)), s, store, h)
 	}
@@ -125,7 +125,7 @@ func (p *Service) discard(
 		if h.Checks < p.env.Options().TransactionChecks {
 			continue
 		}
-		switch err := store.Decide(ctx, h.Position, rocketcore.OutcomeDiscard, on[0]); {
+		switch err := store.HalfMessages().Decide(ctx, h.Position, rocketcore.OutcomeDiscard, on[0]); {
 		case IsDecided(err): // the producer decided in the meantime
 		case err != nil:
 			return err
@@ -178,7 +178,7 @@ func (p *Service) sendCheck(
 func (p *Service) ReadPrepared(
 	ctx context.Context, img *image.Image, s *image.Shard, store *rocketcore.Store, h rocketcore.PreparedMessage,
 ) (delivery.Message, error) {
-	found, err := store.ReadPrepared(ctx, h)
+	found, err := store.HalfMessages().Read(ctx, h)
 	if errors.Is(err, rocketcore.ErrUnknownQueue) {
 		err = rocketcore.ErrNotPrepared
 	}

@@ -24,7 +24,7 @@ func AwaitHandover(ctx context.Context, store *rocketcore.Store, q message.Queue
 	defer worktime.Pause(ctx).Resume()
 	ctx, cancel := context.WithTimeout(ctx, HandoverWait)
 	defer cancel()
-	store.AwaitHandover(ctx, q)
+	store.Moves().AwaitHandover(ctx, q)
 }
 
 // AwaitArrival waits briefly if this node is about to take over a partition from another node. The former leader may
@@ -38,7 +38,7 @@ func (r *Router) AwaitArrival(ctx context.Context, img *image.Image, t *image.To
 	if target, moving := MoveTarget(img, t, number); moving && !r.Leads(shard) {
 		shard = target
 	}
-	if store, ok := r.Store(shard.ID); ok && r.Leads(shard) && store.MoveOf(q).Phase == rocketcore.Installing {
+	if store, ok := r.Store(shard.ID); ok && r.Leads(shard) && store.Moves().Of(q).Phase == rocketcore.Installing {
 		AwaitHandover(ctx, store, q)
 	}
 }
@@ -91,7 +91,7 @@ func IsHome(t *image.Topic, home *image.Shard, q message.Queue) bool {
 // Explain returns rocketcore.ErrMoving if an error of the queue's store means that the queue has left it, and the error
 // itself otherwise.
 func (q *Queue) Explain(err error) error {
-	if errors.Is(err, rocketcore.ErrUnknownQueue) && q.Store.MoveOf(q.Queue).Phase != rocketcore.NotMoving {
+	if errors.Is(err, rocketcore.ErrUnknownQueue) && q.Store.Moves().Of(q.Queue).Phase != rocketcore.NotMoving {
 		return rocketcore.ErrMoving
 	}
 	return err

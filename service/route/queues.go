@@ -123,7 +123,7 @@ func (r *Router) WithStore(img *image.Image, at Queue) (_ Queue, err error) {
 	if err != nil || at.Topic.MoveEpoch == 0 {
 		return at, err
 	}
-	if phase := at.Store.MoveOf(at.Queue).Phase; phase == rocketcore.Departed || phase == rocketcore.Incoming {
+	if phase := at.Store.Moves().Of(at.Queue).Phase; phase == rocketcore.Departed || phase == rocketcore.Incoming {
 		return at, rocketcore.ErrMoving // the metadata and the store disagree for a moment
 	}
 	return at, nil

@@ -56,7 +56,7 @@ func (r *Router) IsWritable(broker string) bool {
 // routeConfigValue returns one record's value, or "" if it is absent or unknown.
 func (r *Router) routeConfigValue(record string) string {
 	if store, err := r.CoordinatorStore(KVSlot); err == nil {
-		value, _ := store.State(record)
+		value, _ := store.Records().Get(record)
 		return string(value)
 	}
 	if notes := r.config.last.Load(); notes != nil {
@@ -74,9 +74,9 @@ func (r *Router) serveRouteConfig(_ context.Context, from rpc.Origin, _ *noReque
 	}
 	notes := map[string][]byte{}
 	size := 0
-	slots := store.Slots()
+	slots := store.Slots().View()
 	for _, prefix := range []string{ClosedRecords, orderRecords} {
-		if err := store.States(prefix, func(record string, value []byte) error {
+		if err := store.Records().Each(prefix, func(record string, value []byte) error {
 			size += len(record) + len(value)
 			if size <= maxRouteConfigBytes {
 				notes[record] = value
@@ -86,7 +86,7 @@ func (r *Router) serveRouteConfig(_ context.Context, from rpc.Origin, _ *noReque
 			return nil, err
 		}
 	}
-	if store.Slots() != slots || !slots.Holds(KVSlot) {
+	if store.Slots().View() != slots || !slots.Holds(KVSlot) {
 		return nil, rocketcore.ErrSlotMoved
 	}
 	return notes, nil

@@ -101,5 +101,5 @@ func (r *Router) knownGroup(img *image.Image, group string) bool {
 		return true
 	}
 	store, err := r.CoordinatorStore(group)
-	return err == nil && len(store.GroupOffsets(group)) > 0
+	return err == nil && len(store.Offsets().OfGroup(group)) > 0
 }

@@ -79,7 +79,7 @@ func (t *Meter) CountDelivered(at *route.Queue, group string, messages, bytes in
 	if group != route.ToolsGroup {
 		t.Delivered.Add(int64(messages))
 	}
-	at.Store.Delivered(at.Queue, group, messages, bytes)
+	at.Store.Stats().CountDelivery(at.Queue, group, messages, bytes)
 }
 
 // CountSentBack counts a group's failure to consume a message of a topic.
@@ -110,7 +110,7 @@ func (t *Meter) Sample() {
 		}
 		add(Flow{Shard: s.ID}, Amount{})
 		add(Flow{Shard: s.ID, Group: EveryGroup}, Amount{})
-		store.EachSize(func(q rocketcore.Size) {
+		store.Queues().EachSize(func(q rocketcore.Size) {
 			by := Amount{q.Records, q.Bytes}
 			add(Flow{Shard: s.ID, Topic: image.UUID(q.Queue.Topic)}, by)
 			add(Flow{Shard: s.ID}, by)
@@ -118,13 +118,13 @@ func (t *Meter) Sample() {
 		t.countEvents(s.ID, store, func(e Event, n int64) {
 			counters[Flow{Shard: s.ID, Event: e}] = Amount{Messages: n}
 		})
-		for d := range store.Deliveries() {
+		for d := range store.Stats().Deliveries() {
 			if d.Group != "" {
 				add(Flow{s.ID, image.UUID(d.Topic), d.Group, GroupGot}, Amount{d.Records, d.Bytes})
 			}
 		}
-		for _, group := range store.Groups() {
-			for _, p := range store.GroupOffsets(group) {
+		for _, group := range store.Offsets().Groups() {
+			for _, p := range store.Offsets().OfGroup(group) {
 				owner, by := s.ID, Amount{Messages: int64(p.Offset)}
 				if at, ok := route.Locate(img, p.Queue); ok {
 					owner = at.Shard.ID
@@ -162,10 +162,10 @@ func (t *Meter) countEvents(id image.ShardID, store *rocketcore.Store, count fun
 	pulls := t.PullsOf(id)
 	count(PullFound, pulls.found.Load())
 	count(PullMissed, pulls.missed.Load())
-	in, out := store.DelayedTotals()
+	in, out := store.Timers().Totals()
 	count(DelayStored, in)
 	count(DelayDelivered, out)
-	for i, n := range store.AppendTimes().Counts {
+	for i, n := range store.Stats().AppendTimes().Counts {
 		count(Appended+Event(i), n)
 	}
 }

@@ -322,7 +322,7 @@ func (t *target) commit() {
 	for _, n := range t.nodes { // a node looks a group up in its own replica
 		bubble.Eventually(t.t, func() bool {
 			store, err := n.Service().Router.CoordinatorStore(t.group)
-			return err == nil && len(store.GroupOffsets(t.group)) > 0
+			return err == nil && len(store.Offsets().OfGroup(t.group)) > 0
 		})
 	}
 }

@@ -146,36 +146,36 @@ func (t *target) hiddenState() string {
 		store := t.leaderStore(found.Queues[0].Shard)
 		q := message.Queue{Topic: found.ID}
 		bounds, err := store.Bounds(q)
-		delayed, _ := store.Delayed(t.t.Context(), rocketcore.DelayedOptions{Queues: []message.Queue{q}})
+		delayed, _ := store.Timers().List(t.t.Context(), rocketcore.DelayedOptions{Queues: []message.Queue{q}})
 		note(name, found.Alias, len(found.Queues), found.Configs, bounds.Start, bounds.End, err, len(delayed))
 	}
 	for shard := range img.Shards() {
 		store := t.leaderStore(shard.ID)
-		for _, h := range store.PreparedMessages(0, 1000) {
+		for _, h := range store.HalfMessages().List(0, 1000) {
 			if hidden[h.Key.Topic] {
 				note("half message", h.Position)
 			}
 		}
 		for _, name := range []string{hiddenGroup, visibleGroup, t.group} {
-			for _, o := range store.GroupOffsets(name) {
+			for _, o := range store.Offsets().OfGroup(name) {
 				// Offsets of leases follow acknowledgements asynchronously; the leases are listed below.
 				if (hidden[o.Queue.Topic] || markers.MatchString(name)) && o.Metadata != rocketcore.LeaseMetadata {
 					note("offset", name, o.Queue, o.Offset)
 				}
 			}
-			for _, l := range store.ListLeaseProgress(name) {
+			for _, l := range store.Leases().ListProgress(name) {
 				if hidden[l.Queue.Topic] || markers.MatchString(name) {
 					note("leases", name, l.Queue, l.Acknowledged, l.InFlight, l.Waiting)
 				}
 			}
 		}
-		must.OK(t.t, store.States(route.KVRecords, func(key string, value []byte) error {
+		must.OK(t.t, store.Records().Each(route.KVRecords, func(key string, value []byte) error {
 			if markers.MatchString(key) {
 				note(key, string(value))
 			}
 			return nil
 		}))
-		must.OK(t.t, store.States("mqtt.retained/hidden/", func(key string, value []byte) error {
+		must.OK(t.t, store.Records().Each("mqtt.retained/hidden/", func(key string, value []byte) error {
 			note(key, value)
 			return nil
 		}))

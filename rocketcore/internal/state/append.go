@@ -36,7 +36,7 @@ type Appended struct {
 	StartOffset message.Offset
 	// Delayed indicates that some records are not due yet. BaseOffset is -1 if the first record is one of them.
 	Delayed bool
-	// Number is the sequence number of a transactional message in the shard. Only Store.Prepare sets it.
+	// Number is the sequence number of a transactional message in the shard. Only HalfMessages.Prepare sets it.
 	Number int64
 	// Duplicate indicates that the batch was already stored. BaseOffset and Time are those of the original append.
 	Duplicate bool
