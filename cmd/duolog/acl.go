@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -27,12 +28,12 @@ ACLs are enforced only if authorizer.class.name is set on the nodes.`,
   duolog acl add billing read 'group:billing*'
   duolog acl explain billing write topic:orders`,
 	}
-	d := newDial(cmd)
-	cmd.AddCommand(d.addACL(), d.listACLs(), d.removeACL(), d.explainACL(), d.importACLs())
+	env := newEnv(cmd)
+	cmd.AddCommand(newACLAdd(env), newACLList(env), newACLRemove(env), newACLExplain(env), newACLImport(env))
 	return cmd
 }
 
-func (d *dial) addACL() *cobra.Command {
+func newACLAdd(env *Env) *cobra.Command {
 	var deny bool
 	var host string
 	cmd := &cobra.Command{
@@ -43,12 +44,12 @@ func (d *dial) addACL() *cobra.Command {
   duolog acl add mallory all 'topic:*' --deny`,
 		Args: cobra.ExactArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				rules, err := c.AddRules(ctx, args[0], args[1], args[2], host, deny)
 				if err != nil {
 					return err
 				}
-				return d.printACLs(cmd.OutOrStdout(), rules)
+				return printACLs(env, cmd.OutOrStdout(), rules)
 			})
 		},
 	}
@@ -58,8 +59,8 @@ func (d *dial) addACL() *cobra.Command {
 	return cmd
 }
 
-func (d *dial) printACLs(w writer, rows []admin.Rule) error {
-	return d.print(w, rows, func(w writer) error {
+func printACLs(env *Env, w io.Writer, rows []admin.Rule) error {
+	return env.print(w, rows, func(w io.Writer) error {
 		table := newTable(w, "USER", "ALLOWED", "ACTION", "RESOURCE", "HOST")
 		for _, r := range rows {
 			may := "yes"
@@ -72,7 +73,7 @@ func (d *dial) printACLs(w writer, rows []admin.Rule) error {
 	})
 }
 
-func (d *dial) listACLs() *cobra.Command {
+func newACLList(env *Env) *cobra.Command {
 	var user, about string
 	cmd := &cobra.Command{
 		Use:     "list",
@@ -80,12 +81,12 @@ func (d *dial) listACLs() *cobra.Command {
 		Example: "  duolog acl list --user billing\n  duolog acl list --about topic:orders",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				rules, err := c.Rules(ctx, user, about)
 				if err != nil {
 					return err
 				}
-				return d.printACLs(cmd.OutOrStdout(), rules)
+				return printACLs(env, cmd.OutOrStdout(), rules)
 			})
 		},
 	}
@@ -94,7 +95,7 @@ func (d *dial) listACLs() *cobra.Command {
 	return cmd
 }
 
-func (d *dial) removeACL() *cobra.Command {
+func newACLRemove(env *Env) *cobra.Command {
 	var host, permission string
 	cmd := &cobra.Command{
 		Use:     "remove USER [ACTION [RESOURCE]]",
@@ -103,17 +104,17 @@ func (d *dial) removeACL() *cobra.Command {
 		Args:    cobra.RangeArgs(1, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if slices.Contains(args, "") {
-				return fmt.Errorf("%w: empty argument", errUsage)
+				return fmt.Errorf("%w: empty argument", admin.ErrUsage)
 			}
 			args = append(args, "", "")
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				rules, err := c.RemoveRules(ctx, admin.Rule{
 					Principal: args[0], Operation: args[1], Resource: args[2], Host: host, Permission: permission,
 				})
 				if err != nil {
 					return err
 				}
-				return d.printACLs(cmd.OutOrStdout(), rules)
+				return printACLs(env, cmd.OutOrStdout(), rules)
 			})
 		},
 	}
@@ -122,7 +123,7 @@ func (d *dial) removeACL() *cobra.Command {
 	return cmd
 }
 
-func (d *dial) explainACL() *cobra.Command {
+func newACLExplain(env *Env) *cobra.Command {
 	var from string
 	cmd := &cobra.Command{
 		Use:     "explain USER ACTION RESOURCE",
@@ -130,11 +131,11 @@ func (d *dial) explainACL() *cobra.Command {
 		Example: "  duolog acl explain billing write topic:orders",
 		Args:    cobra.ExactArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				is, err := c.Explain(ctx, args[0], args[1], args[2], from)
 				if admin.Kind(err) == admin.ErrForbidden { // the usual hint would suggest this command again
-					return &rewordedError{"reading the ACLs requires describe and describe-configs on the cluster; " +
-						"ask an administrator to run this command with their login", err}
+					return reword("reading the ACLs requires describe and describe-configs on the cluster; "+
+						"ask an administrator to run this command with their login", err)
 				}
 				if err != nil {
 					return err
@@ -143,7 +144,7 @@ func (d *dial) explainACL() *cobra.Command {
 				if !is.Allowed {
 					may = "may not"
 				}
-				return d.printf(cmd.OutOrStdout(), is, "%s %s %s %s: %s", is.Principal, may,
+				return env.printf(cmd.OutOrStdout(), is, "%s %s %s %s: %s", is.Principal, may,
 					strings.ToLower(is.Operation), is.Resource, is.Reason)
 			})
 		},

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -27,7 +28,7 @@ type importedAccount struct {
 	Action string `json:"action"` // create, overwrite or skip
 }
 
-func (d *dial) importACLs() *cobra.Command {
+func newACLImport(env *Env) *cobra.Command {
 	var overwrite, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "import FILE…",
@@ -55,7 +56,7 @@ machine or with TLS.`,
 				}
 			}
 			result := importResult{Warnings: parsed.warnings, DryRun: dryRun}
-			if err := d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			if err := env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				existing, err := userNames(ctx, c)
 				result.plan(parsed.accounts, existing, overwrite)
 				return err
@@ -63,11 +64,11 @@ machine or with TLS.`,
 				return err
 			}
 			if !dryRun {
-				if err := d.storeAccounts(cmd.Context(), parsed.accounts, result.Accounts); err != nil {
+				if err := storeAccounts(cmd.Context(), env, parsed.accounts, result.Accounts); err != nil {
 					return err
 				}
 			}
-			return d.print(cmd.OutOrStdout(), result, result.write)
+			return env.print(cmd.OutOrStdout(), result, result.write)
 		},
 	}
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false,
@@ -94,10 +95,10 @@ func (r *importResult) plan(accounts []admin.Account, existing []string, overwri
 }
 
 // storeAccounts executes a plan. Each account has its own timeout, because a file can have thousands.
-func (d *dial) storeAccounts(ctx context.Context, accounts []admin.Account, plan []importedAccount) error {
+func storeAccounts(ctx context.Context, env *Env, accounts []admin.Account, plan []importedAccount) error {
 	connecting, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
-	c, err := d.connectRocketMQ(connecting)
+	c, err := env.connectRocketMQ(connecting)
 	if err != nil {
 		return err
 	}
@@ -117,7 +118,7 @@ func (d *dial) storeAccounts(ctx context.Context, accounts []admin.Account, plan
 	return nil
 }
 
-func (r importResult) write(w writer) error {
+func (r importResult) write(w io.Writer) error {
 	table := newTable(w, "USER", "ADMIN", "ACTION")
 	for _, a := range r.Accounts {
 		table.row(a.User, a.Admin, a.Action)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
@@ -16,7 +17,7 @@ import (
 
 // backup holds the state of one run of duolog backup.
 type backup struct {
-	dial
+	Env
 	place    backupPlace
 	progress backupProgress
 	check    checkLevel
@@ -94,10 +95,10 @@ directory. The cluster keeps them for remote.backup.retention.ms, --keep or --ho
 
 func (b *backup) run(cmd *cobra.Command, location string) error {
 	if !isURL(location) && (b.keep != 0 || b.staging != "") {
-		return fmt.Errorf("%w: --keep and --staging-dir apply only to a bucket", errUsage)
+		return fmt.Errorf("%w: --keep and --staging-dir apply only to a bucket", admin.ErrUsage)
 	}
 	if b.keep < 0 || b.hold < 0 {
-		return fmt.Errorf("%w: --keep and --hold must not be negative", errUsage)
+		return fmt.Errorf("%w: --keep and --hold must not be negative", admin.ErrUsage)
 	}
 	if isTerminal(cmd.ErrOrStderr()) && b.progress.every > 0 {
 		line, stop := startActivity(cmd, "preparing the backup")
@@ -206,5 +207,5 @@ func size(n int64) string {
 			return fmt.Sprintf("%.1f %s", float64(n)/float64(unit.bytes), unit.name)
 		}
 	}
-	return count(int(n), "byte")
+	return text.Count(int(n), "byte")
 }

@@ -7,12 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/text"
 )
 
 func newBackupDelete() *cobra.Command {
-	d, place := &dial{}, &backupPlace{}
+	out, place := &Printer{}, &backupPlace{}
 	cmd := &cobra.Command{
 		Use:   "delete s3://BUCKET/PREFIX|STORE ID...",
 		Short: "Delete backups from a bucket",
@@ -22,18 +23,18 @@ The ids are in the output of duolog restore --list. To delete a backup in a plai
 		Example: "  duolog backup delete s3://backups/orders 20300102T030405.678Z-5f1c09a2b7d34e68",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return fmt.Errorf("%w: %s takes a bucket and the ids of backups", errUsage, cmd.CommandPath())
+				return fmt.Errorf("%w: %s takes a bucket and the ids of backups", admin.ErrUsage, cmd.CommandPath())
 			}
 			defer place.close()
 			ids, err := deleteBackups(cmd, place, args[0], args[1:])
 			if err != nil {
 				return err
 			}
-			return d.printf(cmd.OutOrStdout(), map[string][]string{"deleted": ids}, "deleted %s",
+			return out.printf(cmd.OutOrStdout(), map[string][]string{"deleted": ids}, "deleted %s",
 				text.Escape(strings.Join(ids, ", ")))
 		},
 	}
-	cmd.Flags().StringVarP(&d.output, "output", "o", "text", "text or json")
+	out.addOutputFlag(cmd.Flags())
 	place.addReadFlags(cmd)
 	return cmd
 }
@@ -49,7 +50,7 @@ func deleteBackups(cmd *cobra.Command, place *backupPlace, location string, ids 
 	var chosen []backups.Backup
 	for _, id := range ids {
 		if id == "" {
-			return nil, fmt.Errorf("%w: the id of a backup is empty", errUsage)
+			return nil, fmt.Errorf("%w: the id of a backup is empty", admin.ErrUsage)
 		}
 		b, err := place.choose(all, id)
 		if err != nil {

@@ -19,7 +19,7 @@ import (
 func (b *backup) connectNode(ctx context.Context, address string) (*rocketclient.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
-	d := b.dial
+	d := b.Dialer
 	d.bootstrap = address
 	return d.connectRocketMQ(ctx)
 }
@@ -38,7 +38,7 @@ func (b *backup) findNodes(ctx context.Context) (nodes []backups.Node, err error
 	defer cancel()
 	ids := map[string]int32{}
 	var found []string
-	d := b.dial
+	d := b.Dialer
 	if c, err := d.connect(ctx); err == nil {
 		members, _ := c.Members(ctx)
 		c.Close()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -29,7 +30,7 @@ func (r *byteRate) Set(value string) error {
 
 // backupProgress rate-limits a backup and reports its progress.
 type backupProgress struct {
-	out   writer
+	out   io.Writer
 	line  *activity // on a terminal, replaces the lines on out
 	every time.Duration
 	limit byteRate

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/objectstore/s3"
@@ -26,7 +28,7 @@ const bucketTimeout = time.Minute
 type backupPlace struct {
 	s3       s3.Config
 	retryFor time.Duration
-	stderr   writer
+	stderr   io.Writer
 
 	location string
 	target   backups.Target
@@ -64,10 +66,10 @@ func (p *backupPlace) warn(message string) { fmt.Fprintln(p.stderr, "warning: "+
 // openStore opens a bucket or a directory as an object store.
 func (p *backupPlace) openStore(location string, config s3.Config) (objectstore.Store, error) {
 	if err := config.CheckOptions(); err != nil {
-		return nil, fmt.Errorf("%w: %v", errUsage, err)
+		return nil, fmt.Errorf("%w: %v", admin.ErrUsage, err)
 	}
 	if strings.HasPrefix(strings.ToLower(location), "s3:") && !isURL(location) {
-		return nil, fmt.Errorf("%w: a bucket's URL must have the form s3://BUCKET/PREFIX", errUsage)
+		return nil, fmt.Errorf("%w: a bucket's URL must have the form s3://BUCKET/PREFIX", admin.ErrUsage)
 	}
 	if !isURL(location) {
 		return objectstore.Directory(vfs.Disk{}, location), nil

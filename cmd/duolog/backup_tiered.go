@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/tiering"
 	"github.com/duolog/duolog/internal/objectstore"
+	"github.com/duolog/duolog/internal/text"
 )
 
 // checkLevel is the flag --check-tiered.
@@ -108,7 +109,7 @@ func holdWarning(c *backups.Contents, report *backups.TieredReport) string {
 
 // describeTiered summarizes a check without problems.
 func describeTiered(r *backups.TieredReport) string {
-	objects := count(r.Objects, "tiered object")
+	objects := text.Count(r.Objects, "tiered object")
 	switch {
 	case r.Checked == backups.CheckNone:
 		return objects + " not checked"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +17,7 @@ import (
 
 // backupVerifier holds the state of duolog backup verify.
 type backupVerifier struct {
-	dial
+	Printer
 	place    backupPlace
 	tiered   tieredFlags
 	id       string
@@ -52,7 +53,7 @@ read and verified, and so are the tiered objects that it refers to. Exit status 
 		},
 	}
 	cmd.Flags().StringVar(&v.id, "backup", "", `id of one backup, or "latest" (default: all)`)
-	cmd.Flags().StringVarP(&v.output, "output", "o", "text", "text or json")
+	v.addOutputFlag(cmd.Flags())
 	v.tiered.addFlags(cmd, backups.CheckContents)
 	v.place.addReadFlags(cmd)
 	return cmd
@@ -87,9 +88,9 @@ func (v *backupVerifier) run(cmd *cobra.Command, location string) error {
 		}
 		rows = append(rows, row)
 	}
-	err = v.print(cmd.OutOrStdout(), rows, func(w writer) error { return printVerified(w, rows) })
+	err = v.print(cmd.OutOrStdout(), rows, func(w io.Writer) error { return printVerified(w, rows) })
 	if err == nil && failed > 0 {
-		err = fmt.Errorf("%d of %s cannot be restored in full", failed, count(len(rows), "backup"))
+		err = fmt.Errorf("%d of %s cannot be restored in full", failed, text.Count(len(rows), "backup"))
 	}
 	return err
 }
@@ -161,7 +162,7 @@ func (v *backupVerifier) verifyTiered(
 	return nil
 }
 
-func printVerified(w writer, rows []*verifiedBackup) error {
+func printVerified(w io.Writer, rows []*verifiedBackup) error {
 	for _, row := range rows {
 		verdict := "NOT restorable"
 		if row.Restorable {

@@ -5,12 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/cmd/duolog/workload"
 	"github.com/duolog/duolog/protocol/wire"
@@ -20,10 +22,9 @@ import (
 type benchFlags struct {
 	workload.Options
 	protocol string
-	output   string
 	quiet    bool
 	mqtt     *benchMQTTFlags // nil unless the workload is for MQTT
-	securityFlags
+	env      Env
 }
 
 func newBench() *cobra.Command {
@@ -57,8 +58,8 @@ func (b *benchFlags) finishCommand(
 	cmd *cobra.Command, make func(context.Context, workload.Options, *workload.Progress) (workload.Result, error),
 ) *cobra.Command {
 	f := cmd.Flags()
-	b.addSecurity(f)
-	f.StringVarP(&b.output, "output", "o", "text", "text or json")
+	b.env.addSecurity(f)
+	b.env.addOutputFlag(f)
 	f.BoolVar(&b.quiet, "quiet", false, "do not show progress")
 	cmd.Args, cmd.RunE = cobra.NoArgs, b.run(make)
 	return cmd
@@ -179,7 +180,7 @@ func (b *benchFlags) run(
 			return err
 		}
 		var err error
-		if b.Security, err = b.security(); err != nil {
+		if b.Security, err = b.env.options.security(); err != nil {
 			return err
 		}
 		if len(b.MQTT.Addresses) == 0 {
@@ -205,7 +206,7 @@ func (b *benchFlags) run(
 // listenerAddress returns the address of the bootstrap node's listener for the workload's protocol. The address of
 // another broker is returned unchanged.
 func (b *benchFlags) listenerAddress(ctx context.Context) (string, error) {
-	d := dial{bootstrap: b.Address, securityFlags: b.securityFlags}
+	d := Dialer{bootstrap: b.Address, options: b.env.options}
 	e, err := d.lookup(ctx)
 	if err != nil {
 		return "", err
@@ -221,12 +222,12 @@ func (b *benchFlags) listenerAddress(ctx context.Context) (string, error) {
 		listeners = slices.DeleteFunc(listeners, func(l config.Listener) bool { return l.WebSocket })
 		if l, ok := matchingListener(listeners, brokers, config.MQTT); ok {
 			other = advertisedAddress(l)
-		} else if b.options["bootstrap"] == "" {
+		} else if b.env.options["bootstrap"] == "" {
 			other = defaultAddresses.mqtt // another broker
 		} else {
 			return "", e.lacks(wanted)
 		}
-	case e.Protocol == "" && wanted == wire.MQTT && b.options["bootstrap"] == "":
+	case e.Protocol == "" && wanted == wire.MQTT && b.env.options["bootstrap"] == "":
 		other = defaultAddresses.mqtt
 	case e.Protocol != "":
 		other, _ = e.find(ctx, wanted)
@@ -246,17 +247,17 @@ func (b *benchFlags) check() error {
 		return b.checkMQTT()
 	}
 	if b.Protocol == workload.MQTT {
-		return fmt.Errorf("%w: the workloads for -p mqtt are pairs, fanout, fanin and idle", errUsage)
+		return fmt.Errorf("%w: the workloads for -p mqtt are pairs, fanout, fanin and idle", admin.ErrUsage)
 	}
 	if b.Protocol != workload.Kafka && b.Protocol != workload.RocketMQ {
-		return fmt.Errorf("%w: invalid --protocol %q; use kafka or rocketmq", errUsage, b.protocol)
+		return fmt.Errorf("%w: invalid --protocol %q; use kafka or rocketmq", admin.ErrUsage, b.protocol)
 	}
 	if b.GRPC != "" && b.Protocol != workload.RocketMQ {
-		return fmt.Errorf("%w: --grpc requires -p rocketmq", errUsage)
+		return fmt.Errorf("%w: --grpc requires -p rocketmq", admin.ErrUsage)
 	}
 	if b.Raw && (b.Protocol != workload.Kafka || b.Rate != 0 || b.Records != 0 || b.InFlight != 0) {
 		return fmt.Errorf("%w: --raw sends Kafka batches at maximum rate and cannot be combined with -p rocketmq, "+
-			"--rate, --records or --in-flight", errUsage)
+			"--rate, --records or --in-flight", admin.ErrUsage)
 	}
 	return checkBounds([]flagBound{
 		{"topics", b.Topics, 10_000}, {"partitions", b.Queues, 100_000}, {"clients", max(b.Clients, 1), 10_000},
@@ -274,14 +275,14 @@ type flagBound struct {
 func checkBounds(bounds []flagBound) error {
 	for _, n := range bounds {
 		if n.value < 1 || n.value > n.most {
-			return fmt.Errorf("%w: --%s is %d, must be 1 to %d", errUsage, n.flag, n.value, n.most)
+			return fmt.Errorf("%w: --%s is %d, must be 1 to %d", admin.ErrUsage, n.flag, n.value, n.most)
 		}
 	}
 	return nil
 }
 
 // watch prints progress every second, in place on a terminal, until the returned function is called.
-func watch(w writer, p *workload.Progress) (done func()) {
+func watch(w io.Writer, p *workload.Progress) (done func()) {
 	end, ended := make(chan struct{}), make(chan struct{})
 	form := "%s\n"
 	if isTerminal(w) {
@@ -315,8 +316,8 @@ func watch(w writer, p *workload.Progress) (done func()) {
 	return func() { close(end); <-ended }
 }
 
-func (b *benchFlags) print(w writer, r *workload.Result) error {
-	if b.output == "json" {
+func (b *benchFlags) print(w io.Writer, r *workload.Result) error {
+	if b.env.output == "json" {
 		return json.NewEncoder(w).Encode(r)
 	}
 	if r.Description == "idle" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/cmd/duolog/workload"
 	"github.com/duolog/duolog/protocol/mqtt"
 )
@@ -102,17 +103,17 @@ func (b *benchFlags) checkMQTT() error {
 	b.MQTT.Version, b.MQTT.QoS = versions[b.mqtt.version], byte(b.mqtt.qos)
 	switch {
 	case b.Protocol != workload.MQTT:
-		return fmt.Errorf("%w: invalid --protocol %q; this workload requires mqtt", errUsage, b.protocol)
+		return fmt.Errorf("%w: invalid --protocol %q; this workload requires mqtt", admin.ErrUsage, b.protocol)
 	case b.MQTT.Version == 0:
-		return fmt.Errorf("%w: invalid --mqtt-version %q; use 3.1.1 or 5", errUsage, b.mqtt.version)
+		return fmt.Errorf("%w: invalid --mqtt-version %q; use 3.1.1 or 5", admin.ErrUsage, b.mqtt.version)
 	case b.MQTT.Persistent && b.MQTT.Version != mqtt.V5:
-		return fmt.Errorf("%w: --persistent requires --mqtt-version 5, whose sessions expire", errUsage)
+		return fmt.Errorf("%w: --persistent requires --mqtt-version 5, whose sessions expire", admin.ErrUsage)
 	case !mqtt.ValidName(b.Topic) || len(b.Topic) > 1000:
-		return fmt.Errorf("%w: --topic must be an MQTT topic name of 1 to 1000 bytes, without + and #", errUsage)
+		return fmt.Errorf("%w: --topic must be an MQTT topic name of 1 to 1000 bytes, without + and #", admin.ErrUsage)
 	case b.mqtt.qos < 0 || b.mqtt.qos > 2:
-		return fmt.Errorf("%w: --qos is %d, must be 0, 1 or 2", errUsage, b.mqtt.qos)
+		return fmt.Errorf("%w: --qos is %d, must be 0, 1 or 2", admin.ErrUsage, b.mqtt.qos)
 	case int64(b.Size)*int64(b.Clients) > 1<<30:
-		return fmt.Errorf("%w: --size times --clients exceeds 1 GiB", errUsage)
+		return fmt.Errorf("%w: --size times --clients exceeds 1 GiB", admin.ErrUsage)
 	}
 	return checkBounds([]flagBound{
 		{"clients", b.Clients, 1_000_000}, {"topics", b.Topics, 10_000_000}, {"members", b.MQTT.Members, 10_000},

@@ -47,7 +47,7 @@ const probeTimeout = 10 * time.Second
 var errNoKafka = errors.New("advertises no Kafka address")
 
 // connect dials the node for a command that uses the Kafka protocol, whichever listener the bootstrap address is.
-func (d *dial) connect(ctx context.Context) (*admin.Client, error) {
+func (d *Dialer) connect(ctx context.Context) (*admin.Client, error) {
 	e, err := d.lookup(ctx)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (d *dial) connect(ctx context.Context) (*admin.Client, error) {
 
 // connectRocketMQ dials the node for a command that uses the RocketMQ protocol, whichever listener the bootstrap
 // address is.
-func (d *dial) connectRocketMQ(ctx context.Context) (*rocketclient.Client, error) {
+func (d *Dialer) connectRocketMQ(ctx context.Context) (*rocketclient.Client, error) {
 	e, err := d.lookup(ctx)
 	if err != nil {
 		return nil, withDialHint(err)
@@ -107,7 +107,7 @@ func (d *dial) connectRocketMQ(ctx context.Context) (*rocketclient.Client, error
 }
 
 // tunnel returns a RocketMQ client that sends its requests over the Kafka listener at address.
-func (d *dial) tunnel(ctx context.Context, e *entryPoint, address string) (*rocketclient.Client, error) {
+func (d *Dialer) tunnel(ctx context.Context, e *entryPoint, address string) (*rocketclient.Client, error) {
 	c, err := rocketclient.DialKafka(ctx, func(ctx context.Context, address string) (net.Conn, error) {
 		return e.security.DialAuthenticated(ctx, "tcp", address)
 	}, address)
@@ -145,7 +145,7 @@ func withDialHint(err error) error {
 
 // kafkaAddressOf returns the Kafka address of the node whose RocketMQ listener is at address. speaks reports whether
 // address responds to the RocketMQ protocol at all.
-func (d *dial) kafkaAddressOf(ctx context.Context, address string) (kafka string, speaks bool) {
+func (d *Dialer) kafkaAddressOf(ctx context.Context, address string) (kafka string, speaks bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, err := d.rocketMQAt(ctx, address)
@@ -167,7 +167,7 @@ func (d *dial) kafkaAddressOf(ctx context.Context, address string) (kafka string
 }
 
 // rocketMQAddressOf returns the RocketMQ address of the node whose Kafka listener is at address, or "" if it has none.
-func (d *dial) rocketMQAddressOf(ctx context.Context, address string) (string, error) {
+func (d *Dialer) rocketMQAddressOf(ctx context.Context, address string) (string, error) {
 	listeners, brokers, err := d.listenersAt(ctx, address)
 	if l, ok := matchingListener(listeners, brokers, config.RocketMQ, config.NameServer); ok {
 		return advertisedAddress(l), nil
@@ -176,7 +176,7 @@ func (d *dial) rocketMQAddressOf(ctx context.Context, address string) (string, e
 }
 
 // listenersAt returns the listeners of the node whose Kafka listener is at address, and the brokers that it advertises.
-func (d *dial) listenersAt(ctx context.Context, address string) ([]config.Listener, []admin.Broker, error) {
+func (d *Dialer) listenersAt(ctx context.Context, address string) ([]config.Listener, []admin.Broker, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, err := d.kafkaAt(ctx, address)

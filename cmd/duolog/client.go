@@ -12,30 +12,37 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/duolog/duolog/admin"
+	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
 // clientTimeout is the overall timeout of a client command.
 const clientTimeout = 30 * time.Second
 
-// dial holds the flags shared by client commands: the bootstrap address, security and output format.
-type dial struct {
-	bootstrap string
-	output    string
-	securityFlags
+// Env is the state that the subcommands of a client command share: how to reach the cluster, and how to print results.
+// The flags fill it, and prepareConnection completes it before a command runs.
+type Env struct {
+	Dialer
+	Printer
+	// If onDemand is set, the profile and the environment apply only with a connection flag on the command line.
+	onDemand bool
+
+	profile   string
+	arguments []string       // repeat the connection settings in suggested commands
+	root      *cobra.Command // identifies the suggested commands
 }
 
-// newDial adds the flags shared by a command's subcommands.
-func newDial(cmd *cobra.Command) *dial {
-	d := &dial{}
-	d.addFlags(cmd.PersistentFlags())
-	return d
+// newEnv adds the flags shared by a command's subcommands.
+func newEnv(cmd *cobra.Command) *Env {
+	env := &Env{}
+	env.addFlags(cmd.PersistentFlags())
+	return env
 }
 
 // addFlags adds the connection and output flags.
-func (d *dial) addFlags(flags *pflag.FlagSet) {
-	flags.StringVarP(&d.bootstrap, "bootstrap", "b", "", bootstrapUsage+localByDefault)
-	flags.StringVarP(&d.output, "output", "o", "text", "text or json")
-	d.addSecurity(flags)
+func (env *Env) addFlags(flags *pflag.FlagSet) {
+	flags.StringVarP(&env.bootstrap, "bootstrap", "b", "", bootstrapUsage+localByDefault)
+	env.addOutputFlag(flags)
+	env.addSecurity(flags)
 }
 
 const (
@@ -44,12 +51,12 @@ const (
 )
 
 // call runs a command on a connection to the broker.
-func (d *dial) call(cmd *cobra.Command, do func(ctx context.Context, c *admin.Client) error) error {
+func (env *Env) call(cmd *cobra.Command, do func(ctx context.Context, c *admin.Client) error) error {
 	_, stop := startActivity(cmd, "waiting for the cluster")
 	defer stop()
 	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 	defer cancel()
-	c, err := d.connect(ctx)
+	c, err := env.connect(ctx)
 	if err != nil {
 		return withDialHint(err)
 	}
@@ -57,34 +64,72 @@ func (d *dial) call(cmd *cobra.Command, do func(ctx context.Context, c *admin.Cl
 	return do(ctx, c)
 }
 
+// callRocketMQ is call for a command that uses the RocketMQ protocol.
+func (env *Env) callRocketMQ(cmd *cobra.Command, run func(ctx context.Context, c *rocketclient.Client) error) error {
+	_, stop := startActivity(cmd, "waiting for the cluster")
+	defer stop()
+	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
+	defer cancel()
+	c, err := env.connectRocketMQ(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }() // all responses have been read
+	return run(ctx, c)
+}
+
+// callRegistry runs a command on the cluster's schema registry.
+func (env *Env) callRegistry(cmd *cobra.Command, do func(context.Context, *admin.Registry) error) error {
+	return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+		r, err := c.Registry()
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		return do(ctx, r)
+	})
+}
+
+// Printer prints the results of a command in the format of --output.
+type Printer struct {
+	output string
+	// rewrite, if set, is applied to the whole of a text.
+	rewrite func(string) string
+}
+
+// addOutputFlag adds --output.
+func (p *Printer) addOutputFlag(flags *pflag.FlagSet) {
+	flags.StringVarP(&p.output, "output", "o", "text", "text or json")
+}
+
 // print writes a value as JSON, or as text by the given function.
-func (d *dial) print(w writer, value any, text func(w writer) error) error {
+func (p *Printer) print(w io.Writer, value any, text func(w io.Writer) error) error {
 	switch {
-	case d.output == "json":
+	case p.output == "json":
 		return writeJSON(w, value, "  ")
-	case !d.advises:
+	case p.rewrite == nil:
 		return text(w)
 	}
 	var report strings.Builder
 	err := text(&report)
-	_, writeErr := io.WriteString(w, d.withConnection(report.String()))
+	_, writeErr := io.WriteString(w, p.rewrite(report.String()))
 	return cmp.Or(err, writeErr)
 }
 
 // printf writes value as JSON, or a formatted line in text mode.
-func (d *dial) printf(w writer, value any, format string, args ...any) error {
-	return d.print(w, value, resultf(value, format, args...).text)
+func (p *Printer) printf(w io.Writer, value any, format string, args ...any) error {
+	return p.print(w, value, resultf(value, format, args...).text)
 }
 
 // result is the output of a command in both formats.
 type result struct {
 	value any
-	text  func(w writer) error
+	text  func(w io.Writer) error
 }
 
 // resultf returns a result whose text is one formatted line.
 func resultf(value any, format string, args ...any) result {
-	return result{value, func(w writer) error {
+	return result{value, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, format+"\n", args...)
 		return err
 	}}

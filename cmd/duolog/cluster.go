@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +14,7 @@ import (
 
 func newCluster() *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Show an overview of the cluster"}
-	d := newDial(cmd)
+	env := newEnv(cmd)
 	cmd.AddCommand(&cobra.Command{
 		Use:   "info",
 		Short: "Show the cluster's id, nodes and totals",
@@ -22,12 +23,12 @@ describe. A dash stands for a value that is unavailable. duolog doctor checks th
 		Example: "  duolog cluster info -o json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				info, err := describeCluster(ctx, c)
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), info, info.write)
+				return env.print(cmd.OutOrStdout(), info, info.write)
 			})
 		},
 	})
@@ -78,7 +79,7 @@ func describeCluster(ctx context.Context, c *admin.Client) (*clusterInfo, error)
 	return info, nil
 }
 
-func (i *clusterInfo) write(w writer) error {
+func (i *clusterInfo) write(w io.Writer) error {
 	fmt.Fprintf(w, "cluster         %s\nquorum leader   %s\ntopics          %d\n"+
 		"partitions      %d (%d under-replicated, %d unavailable)\ngroups          %s\n\n",
 		text.Name(i.ID), orNone(i.QuorumLeader), i.Topics, i.Partitions, i.UnderReplicated, i.Unavailable,

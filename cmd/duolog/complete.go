@@ -14,7 +14,7 @@ import (
 const completeTimeout = time.Second
 
 // withCompletion makes a command's arguments complete to names from the cluster.
-func (d *dial) withCompletion(
+func (env *Env) withCompletion(
 	cmd *cobra.Command, names func(context.Context, *admin.Client) ([]string, error),
 ) *cobra.Command {
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
@@ -26,7 +26,7 @@ func (d *dial) withCompletion(
 		if resolveConnection(ctx, cmd.Flags()) != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		c, err := d.connect(ctx)
+		c, err := env.connect(ctx)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -24,8 +25,8 @@ type givenSetting struct {
 	Source string  `json:"place"`
 }
 
-// checkSettings returns the command that validates settings without starting a node.
-func (d *dial) checkSettings() *cobra.Command {
+// newConfigCheck returns the command that validates settings without starting a node.
+func newConfigCheck(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Validate a configuration file and show the resulting settings",
@@ -52,7 +53,7 @@ Exit status 1 means that a node would not start; the error gives the reason. Not
 			for _, n := range o.Notes {
 				c.Notes = append(c.Notes, n.Text)
 			}
-			return d.print(cmd.OutOrStdout(), c, c.write)
+			return env.print(cmd.OutOrStdout(), c, c.write)
 		},
 	}
 }
@@ -78,7 +79,7 @@ func givenSettings(o *config.Options) []givenSetting {
 	return all
 }
 
-func (c checkResult) write(w writer) error {
+func (c checkResult) write(w io.Writer) error {
 	if len(c.Settings) == 0 {
 		fmt.Fprintln(w, "no settings given; a node would start with the defaults")
 	} else {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/duolog/duolog/admin"
 )
 
 // connectionOptions holds the connection settings from one source, by flag name.
@@ -78,7 +80,7 @@ func (o connectionOptions) normalize(describe func(option string) string) error 
 		if value, given := o[name]; given {
 			on, err := strconv.ParseBool(value)
 			if err != nil {
-				return fmt.Errorf("%w: %s is %q, must be true or false", errUsage, describe(name), value)
+				return fmt.Errorf("%w: %s is %q, must be true or false", admin.ErrUsage, describe(name), value)
 			}
 			o[name] = strconv.FormatBool(on)
 		}
@@ -141,7 +143,7 @@ func resolveOptions(profile string, inFlags connectionOptions) (connectionOption
 		if file := source["command-config"]; file != "" && !replaced {
 			inFile, err := optionsInProperties(file)
 			if err != nil {
-				return nil, fmt.Errorf("%w: --command-config: %w", errUsage, err)
+				return nil, fmt.Errorf("%w: --command-config: %w", admin.ErrUsage, err)
 			}
 			merged.override(inFile)
 		}
@@ -151,17 +153,17 @@ func resolveOptions(profile string, inFlags connectionOptions) (connectionOption
 }
 
 // profileFlag is the value of --profile. It leads from a command to its connection settings.
-type profileFlag struct{ *securityFlags }
+type profileFlag struct{ env *Env }
 
-func (f profileFlag) String() string        { return f.profile }
+func (f profileFlag) String() string        { return f.env.profile }
 func (f profileFlag) Type() string          { return "string" }
-func (f profileFlag) Set(name string) error { f.profile = name; return nil }
+func (f profileFlag) Set(name string) error { f.env.profile = name; return nil }
 
 // connectionOf returns the connection settings that belong to a command's flags, or nil if it has none.
-func connectionOf(flags *pflag.FlagSet) *securityFlags {
+func connectionOf(flags *pflag.FlagSet) *Env {
 	if f := flags.Lookup("profile"); f != nil {
 		if value, ok := f.Value.(profileFlag); ok {
-			return value.securityFlags
+			return value.env
 		}
 	}
 	return nil
@@ -170,43 +172,50 @@ func connectionOf(flags *pflag.FlagSet) *securityFlags {
 // prepareConnection completes the connection settings of a command, if it has any, after its flags have been parsed.
 func prepareConnection(cmd *cobra.Command) error {
 	flags := cmd.Flags()
-	s := connectionOf(flags)
-	if s == nil || s.onDemand && !flags.Changed("profile") && len(optionsInFlags(flags)) == 0 {
+	env := connectionOf(flags)
+	if env == nil {
 		return nil
 	}
-	if err := s.mergeOptions(flags); err != nil || !connects(cmd) {
+	requested := flags.Changed("profile") || len(optionsInFlags(flags)) > 0
+	if env.onDemand && !requested {
+		return nil
+	}
+	env.root = cmd.Root()
+	if err := env.mergeOptions(flags); err != nil || !connects(cmd) {
 		return err
 	}
-	s.advises = slices.Contains(advisingCommands, strings.Fields(cmd.CommandPath())[1])
-	if err := s.askForPassword(cmd.InOrStdin(), cmd.ErrOrStderr()); err != nil {
+	if slices.Contains(advisingCommands, strings.Fields(cmd.CommandPath())[1]) {
+		env.rewrite = env.withConnection
+	}
+	if err := env.options.askForPassword(cmd.InOrStdin(), cmd.ErrOrStderr()); err != nil {
 		return err
 	}
-	return s.chooseBootstrap(cmd.Context(), flags)
+	return env.chooseBootstrap(cmd.Context(), flags)
 }
 
 // resolveConnection is prepareConnection for a connection that cannot ask for a password.
 func resolveConnection(ctx context.Context, flags *pflag.FlagSet) error {
-	s := connectionOf(flags)
-	if err := s.mergeOptions(flags); err != nil {
+	env := connectionOf(flags)
+	if err := env.mergeOptions(flags); err != nil {
 		return err
 	}
-	return s.chooseBootstrap(ctx, flags)
+	return env.chooseBootstrap(ctx, flags)
 }
 
-func (s *securityFlags) mergeOptions(flags *pflag.FlagSet) (err error) {
+func (env *Env) mergeOptions(flags *pflag.FlagSet) (err error) {
 	inFlags := optionsInFlags(flags)
-	if s.options, err = resolveOptions(s.profile, inFlags); err != nil {
+	if env.options, err = resolveOptions(env.profile, inFlags); err != nil {
 		return err
 	}
-	s.arguments = s.connectionArguments(inFlags)
+	env.arguments = env.connectionArguments(inFlags)
 	return nil
 }
 
 // chooseBootstrap sets the bootstrap flag to the configured address, or else to that of the local node.
-func (s *securityFlags) chooseBootstrap(ctx context.Context, flags *pflag.FlagSet) error {
-	address := s.options["bootstrap"]
+func (env *Env) chooseBootstrap(ctx context.Context, flags *pflag.FlagSet) error {
+	address := env.options["bootstrap"]
 	if address == "" {
-		security, err := s.security()
+		security, err := env.options.security()
 		if err != nil {
 			return err
 		}
@@ -216,7 +225,7 @@ func (s *securityFlags) chooseBootstrap(ctx context.Context, flags *pflag.FlagSe
 		}
 		address = localBootstrap(ctx, findOwnNode(dataDir, os.Environ()), security)
 		if dataDir != "" { // most commands have no such flag
-			s.arguments = append(s.arguments, "--bootstrap", address)
+			env.arguments = append(env.arguments, "--bootstrap", address)
 		}
 	}
 	return flags.Lookup("bootstrap").Value.Set(address)

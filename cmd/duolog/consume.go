@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
@@ -64,7 +65,7 @@ Add --from-beginning or --exit-at-end to read the whole topic.`,
   duolog consume orders --exit-at-end -o json > orders.jsonl`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 && cmd.Flags().Changed("follow") {
-				return fmt.Errorf("%w: -f is --follow and takes no argument; for a format, use -F", errUsage)
+				return fmt.Errorf("%w: -f is --follow and takes no argument; for a format, use -F", admin.ErrUsage)
 			}
 			return exactly("a topic name")(cmd, args)
 		},
@@ -100,7 +101,7 @@ func (c *consumeFlags) check(cmd *cobra.Command) (err error) {
 	o, given := &c.options, cmd.Flags().Changed
 	for _, set := range consumeConflicts {
 		if both := slices.DeleteFunc(slices.Clone(set), func(f string) bool { return !given(f) }); len(both) > 1 {
-			return fmt.Errorf("%w: --%s cannot be combined with --%s", errUsage, both[0], both[1])
+			return fmt.Errorf("%w: --%s cannot be combined with --%s", admin.ErrUsage, both[0], both[1])
 		}
 	}
 	o.Tag = c.tag
@@ -114,18 +115,18 @@ func (c *consumeFlags) check(cmd *cobra.Command) (err error) {
 	}
 	switch {
 	case (given("records") || given("count")) && o.Count < 1:
-		return fmt.Errorf("%w: the count is %d, must be positive", errUsage, o.Count)
+		return fmt.Errorf("%w: the count is %d, must be positive", admin.ErrUsage, o.Count)
 	case c.endOffset < 0 || o.Idle < 0:
-		return fmt.Errorf("%w: --end-offset and --idle-timeout must not be negative", errUsage)
+		return fmt.Errorf("%w: --end-offset and --idle-timeout must not be negative", admin.ErrUsage)
 	case given("group") && o.Group == "":
-		return fmt.Errorf("%w: --group is empty", errUsage)
+		return fmt.Errorf("%w: --group is empty", admin.ErrUsage)
 	case given("format") && c.output == "json":
-		return fmt.Errorf("%w: --format cannot be combined with --output json", errUsage)
+		return fmt.Errorf("%w: --format cannot be combined with --output json", admin.ErrUsage)
 	case c.offset == "end" || c.offset == "latest":
 		o.FromEnd = true
 	case !slices.Contains([]string{"", "start", "beginning", "earliest"}, c.offset):
 		if o.Offset, err = strconv.ParseInt(c.offset, 10, 64); err != nil {
-			return fmt.Errorf("%w: invalid --offset %q; use a number, start or end", errUsage, c.offset)
+			return fmt.Errorf("%w: invalid --offset %q; use a number, start or end", admin.ErrUsage, c.offset)
 		}
 		o.FromEnd = o.Offset < 0
 	}
@@ -160,7 +161,7 @@ func (c *consumeFlags) run(cmd *cobra.Command, topic string) error {
 	var printed atomic.Int64
 	if !terminal && isRegularFile(cmd.OutOrStdout()) { // in a pipeline, the terminal belongs to the last command
 		defer startProgress(cmd.ErrOrStderr(), func(time.Duration) string {
-			return "read " + count(int(printed.Load()), "message")
+			return "read " + text.Count(int(printed.Load()), "message")
 		}).stop()
 	}
 	write := func(w *bufio.Writer, m *client.Message, decoded *admin.Decoded) error {

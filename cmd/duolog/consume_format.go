@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"strconv"
 	"strings"
@@ -41,8 +42,9 @@ func parseMessageFormat(format, null string, terminal bool) (*messageFormat, err
 			f.parts = append(f.parts, formatPart{literal: literal})
 			return f, nil
 		case after == "" || strings.IndexByte(formatVerbs, after[0]) < 0:
-			return nil, fmt.Errorf("%w: --format has the unknown field %.2q (see duolog consume --help)", errUsage,
-				"%"+after)
+			return nil,
+				fmt.Errorf("%w: --format has the unknown field %.2q (see duolog consume --help)", admin.ErrUsage,
+					"%"+after)
 		}
 		f.parts, format = append(f.parts, formatPart{literal, after[0]}), after[1:]
 	}
@@ -117,7 +119,7 @@ func appendSize(b, data []byte) []byte {
 	return strconv.AppendInt(b, int64(len(data)), 10)
 }
 
-func isRegularFile(w writer) bool {
+func isRegularFile(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	if !ok {
 		return false

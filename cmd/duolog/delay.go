@@ -3,47 +3,29 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
 // delayCommands holds the state shared by the delay subcommands.
-type delayCommands struct{ dial }
+type delayCommands struct{ *Env }
 
 func newDelay() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delay",
 		Short: "List, recall and deliver delayed messages",
 	}
-	d := &delayCommands{}
-	d.flags(cmd)
+	d := &delayCommands{newEnv(cmd)}
 	cmd.AddCommand(d.list(), d.recall(), d.flush())
 	return cmd
-}
-
-// flags adds the connection and output flags of commands that use the RocketMQ protocol.
-func (d *delayCommands) flags(cmd *cobra.Command) {
-	d.addFlags(cmd.PersistentFlags())
-}
-
-// call runs a command on a connection to the broker.
-func (d *delayCommands) call(cmd *cobra.Command, run func(ctx context.Context, c *rocketclient.Client) error) error {
-	_, stop := startActivity(cmd, "waiting for the cluster")
-	defer stop()
-	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
-	defer cancel()
-	c, err := d.connectRocketMQ(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = c.Close() }() // all responses have been read
-	return run(ctx, c)
 }
 
 func (d *delayCommands) list() *cobra.Command {
@@ -55,12 +37,12 @@ func (d *delayCommands) list() *cobra.Command {
 		Example: "  duolog delay list orders --limit 20",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return d.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				list, err := admin.ListDelayed(ctx, c, strings.Join(args, ""), key, limit)
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), list, func(w writer) error {
+				return d.print(cmd.OutOrStdout(), list, func(w io.Writer) error {
 					return printDelayed(w, list, time.Now())
 				})
 			})
@@ -72,7 +54,7 @@ func (d *delayCommands) list() *cobra.Command {
 	return cmd
 }
 
-func printDelayed(w writer, list *remoting.DelayedList, now time.Time) error {
+func printDelayed(w io.Writer, list *remoting.DelayedList, now time.Time) error {
 	t := newTable(w, "DUE", "REMAINING", "TOPIC", "PARTITION", "RECORDS", "BYTES", "KEYS", "HANDLE")
 	for _, m := range list.Delayed {
 		due := time.UnixMilli(m.Due)
@@ -100,7 +82,7 @@ func (d *delayCommands) recall() *cobra.Command {
 		Example: "  duolog delay recall djEgb3JkZXJzIGR1b2xvZy0wIDE3…",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, handles []string) error {
-			return d.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return d.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				for _, handle := range handles {
 					id, topic, err := admin.Recall(ctx, c, handle)
 					if err != nil {
@@ -127,15 +109,15 @@ func (d *delayCommands) flush() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (len(args) == 0) == (len(handles) == 0) {
-				return fmt.Errorf("%w: specify either a topic or --handle", errUsage)
+				return fmt.Errorf("%w: specify either a topic or --handle", admin.ErrUsage)
 			}
-			return d.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return d.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				sum, err := admin.DeliverNow(ctx, c, strings.Join(args, ""), handles)
 				if err != nil {
 					return err
 				}
 				return d.printf(cmd.OutOrStdout(), map[string]int64{"delivered": sum}, "delivered %s",
-					count(int(sum), "message"))
+					text.Count(int(sum), "message"))
 			})
 		},
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -67,7 +68,7 @@ exactly once.`,
 // demo holds the node and the clients of duolog demo.
 type demo struct {
 	node     *duolog.Broker
-	out      writer
+	out      io.Writer
 	kafka    *kgo.Client
 	rocketmq *client.Client
 }

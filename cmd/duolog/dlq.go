@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
@@ -51,7 +53,7 @@ func (d *dlqCommands) list() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), groups, func(w writer) error {
+				return d.print(cmd.OutOrStdout(), groups, func(w io.Writer) error {
 					table := newTable(w, "GROUP", "MESSAGES", "LATEST")
 					for _, g := range groups {
 						table.row(g.Group, g.Messages, timestamp(g.Last))
@@ -76,7 +78,7 @@ func (d *dlqCommands) show() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), admin.ShowAll(found), func(w writer) error {
+				return d.print(cmd.OutOrStdout(), admin.ShowAll(found), func(w io.Writer) error {
 					return writeDeadLetters(w, found, sum)
 				})
 			})
@@ -89,7 +91,7 @@ func (d *dlqCommands) show() *cobra.Command {
 // bodyColumn is the maximum number of body characters shown in a table.
 const bodyColumn = 60
 
-func writeDeadLetters(w writer, found []client.Message, sum int64) error {
+func writeDeadLetters(w io.Writer, found []client.Message, sum int64) error {
 	table := newTable(w, "LOCATION", "DEAD-LETTERED", "ORIGIN TOPIC", "KEYS", "BODY")
 	for i := range found {
 		m := &found[i]
@@ -103,7 +105,7 @@ func writeDeadLetters(w writer, found []client.Message, sum int64) error {
 	if err := table.flush(); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "%d of %s\n", len(found), count(int(sum), "dead letter"))
+	_, err := fmt.Fprintf(w, "%d of %s\n", len(found), text.Count(int(sum), "dead letter"))
 	return err
 }
 
@@ -129,7 +131,7 @@ dead-letter topic, except when selected by LOCATION. An interrupted resend may c
 					return err
 				}
 				return d.printf(cmd.OutOrStdout(), map[string]any{"group": args[0], "resent": sent},
-					"%s sent to %s", count(sent, "message"), target)
+					"%s sent to %s", text.Count(sent, "message"), target)
 			})
 		},
 	}
@@ -150,7 +152,7 @@ func (d *dlqCommands) purge() *cobra.Command {
 					return err
 				}
 				return d.printf(cmd.OutOrStdout(), map[string]any{"group": args[0], "purged": sum},
-					"purged %s of group %s", count(int(sum), "dead letter"), args[0])
+					"purged %s of group %s", text.Count(int(sum), "dead letter"), args[0])
 			})
 		},
 	}

@@ -38,14 +38,31 @@ type finding struct {
 	Remedy  string  `json:"mend,omitempty"` // suggested fix
 }
 
+// doctorReport holds the findings in the order of the checks.
+type doctorReport []finding
+
+// doctorOptions configures an examination.
+type doctorOptions struct {
+	dialer  Dialer
+	dataDir string // checked if no node responds
+	// nodeFlags returns the flags that direct a suggested command to the node at an address.
+	nodeFlags func(address string) string
+	progress  *activity // may be nil
+}
+
+// examine runs all checks. Problems of the cluster are findings, not errors.
+func examine(ctx context.Context, o doctorOptions) doctorReport {
+	d := &doctor{doctorOptions: o, nodeSettings: map[int32]map[string]string{}}
+	d.checkAll(ctx)
+	return d.findings
+}
+
 // doctor checks a cluster from the point of view of a client on this machine.
 type doctor struct {
-	*dial
-	dataDir  string
+	doctorOptions
 	down     []int32 // nodes unreachable from their peers or from this machine
 	unfit    map[int32][]stats.Problem
-	findings []finding
-	progress *activity
+	findings doctorReport
 
 	hasRocketMQ     bool     // some node has a RocketMQ listener
 	withoutRocketMQ []string // nodes without a RocketMQ listener
@@ -56,19 +73,21 @@ type doctor struct {
 func (d *doctor) note(v verdict, check, remedy, format string, args ...any) {
 	d.findings = append(d.findings,
 		finding{Check: check, Verdict: v, Message: text.RedactURLs(fmt.Sprintf(format, args...)), Remedy: remedy})
-	d.progress.set("%s done, the last on %s", count(len(d.findings), "check"), check)
+	d.progress.set("%s done, the last on %s", text.Count(len(d.findings), "check"), check)
 }
 
 // errChecksFailed is returned after the failed checks have been printed.
 var errChecksFailed = errors.New("checks failed")
 
-const (
-	dialTimeout   = 3 * time.Second
-	doctorTimeout = time.Minute
-)
+// dialTimeout limits an attempt to reach one address.
+const dialTimeout = 3 * time.Second
+
+// doctorTimeout limits a whole examination.
+const doctorTimeout = time.Minute
 
 func newDoctor() *cobra.Command {
-	d := &doctor{nodeSettings: map[int32]map[string]string{}}
+	var dataDir string
+	env := &Env{}
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Diagnose connectivity and check clock, disk, memory, limits and consumer lag",
@@ -87,34 +106,34 @@ If no node responds, the data directory on this machine is checked.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			progress, stop := startActivity(cmd, "connecting")
 			defer stop()
-			d.progress = progress
 			ctx, cancel := context.WithTimeout(cmd.Context(), doctorTimeout)
 			defer cancel()
-			if err := d.examine(ctx); err != nil {
+			report := examine(ctx, doctorOptions{
+				dialer: env.Dialer, dataDir: dataDir, nodeFlags: env.argumentsFor, progress: progress,
+			})
+			for i := range report {
+				f := &report[i]
+				f.Message = env.withConnection(f.Message)
+				f.Remedy = env.withConnection(f.Remedy)
+			}
+			if err := env.print(cmd.OutOrStdout(), report, report.write); err != nil {
 				return err
 			}
-			for i := range d.findings {
-				f := &d.findings[i]
-				f.Message = d.withConnection(f.Message)
-				f.Remedy = d.withConnection(f.Remedy)
-			}
-			if err := d.print(cmd.OutOrStdout(), d.findings, d.write); err != nil {
-				return err
-			}
-			if n := d.count(verdictWrong); n > 0 {
-				return fmt.Errorf("%w: %s", errChecksFailed, count(n, "finding"))
+			if n := report.count(verdictWrong); n > 0 {
+				return fmt.Errorf("%w: %s", errChecksFailed, text.Count(n, "finding"))
 			}
 			return nil
 		},
 	}
-	d.dial = newDial(cmd)
-	cmd.Flags().StringVar(&d.dataDir, "data-dir", "data",
+	env.addFlags(cmd.PersistentFlags())
+	cmd.Flags().StringVar(&dataDir, "data-dir", "data",
 		"data directory of the local node, which is checked if no node responds")
 	return cmd
 }
 
-func (d *doctor) count(v verdict) (n int) {
-	for _, f := range d.findings {
+// count returns the number of findings with a verdict.
+func (r doctorReport) count(v verdict) (n int) {
+	for _, f := range r {
 		if f.Verdict == v {
 			n++
 		}
@@ -122,46 +141,49 @@ func (d *doctor) count(v verdict) (n int) {
 	return n
 }
 
-func (d *doctor) write(w writer) error {
+// write prints the findings and their totals as text.
+func (r doctorReport) write(w io.Writer) error {
 	marks := map[verdict]string{verdictOK: "✔", verdictWarning: "!", verdictWrong: "✘"}
-	for _, f := range d.findings {
+	for _, f := range r {
 		fmt.Fprintf(w, "%s %s: %s\n", marks[f.Verdict], text.Escape(f.Check), text.Escape(f.Message))
 		if f.Remedy != "" {
 			fmt.Fprintf(w, "    → %s\n", text.Escape(f.Remedy))
 		}
 	}
-	_, err := fmt.Fprintf(w, "%d ok, %s, %d failed\n", d.count(verdictOK), count(d.count(verdictWarning), "warning"),
-		d.count(verdictWrong))
+	_, err := fmt.Fprintf(w, "%d ok, %s, %d failed\n", r.count(verdictOK),
+		text.Count(r.count(verdictWarning), "warning"),
+		r.count(verdictWrong))
 	return err
 }
 
-// examine runs all checks. Cluster problems are recorded as findings, not returned as errors.
-func (d *doctor) examine(ctx context.Context) error {
-	c, err := d.connect(ctx)
-	if isDenied(err) || errors.Is(err, admin.ErrNoSASL) || errors.Is(err, admin.ErrTLS) || admin.IsHandshakeError(err) {
+func (d *doctor) checkAll(ctx context.Context) {
+	c, err := d.dialer.connect(ctx)
+	wrongTLS := errors.Is(err, admin.ErrTLS) || admin.IsHandshakeError(err)
+	if wrongTLS || isDenied(err) || errors.Is(err, admin.ErrNoSASL) {
 		d.note(verdictWrong, "bootstrap address", "use the --login and --tls flags that this listener requires", "%v",
 			err)
-		return nil
+		return
 	}
-	if err != nil && closesConnections(ctx, d.bootstrap) {
-		d.noteConnectionLimit("bootstrap address", d.bootstrap)
-		return nil
+	if err != nil && closesConnections(ctx, d.dialer.bootstrap) {
+		d.noteConnectionLimit("bootstrap address", d.dialer.bootstrap)
+		return
 	}
 	if err != nil {
 		d.note(verdictWrong, "bootstrap address", "start a node (duolog start) or specify its address (--bootstrap)",
 			"%v", err)
 		d.checkDataDir()
-		return nil
+		return
 	}
 	defer c.Close()
 	cluster, err := c.Members(ctx)
 	if err != nil {
-		d.note(verdictWrong, "bootstrap address", "", "cannot get cluster metadata from %s: %v", d.bootstrap, err)
-		return nil
+		d.note(verdictWrong, "bootstrap address", "", "cannot get cluster metadata from %s: %v", d.dialer.bootstrap,
+			err)
+		return
 	}
 	now := d.checkNodes(ctx, c)
-	d.note(verdictOK, "bootstrap address", "", "%s serves cluster %s with %s", d.bootstrap, cluster.ClusterID,
-		count(len(cluster.Brokers), "node"))
+	d.note(verdictOK, "bootstrap address", "", "%s serves cluster %s with %s", d.dialer.bootstrap, cluster.ClusterID,
+		text.Count(len(cluster.Brokers), "node"))
 	silent := 0
 	for _, b := range cluster.Brokers {
 		if len(cluster.Brokers) > 1 && !d.isDown(b.ID) && !d.reach(ctx, b) {
@@ -192,13 +214,12 @@ func (d *doctor) examine(ctx context.Context) error {
 	switch {
 	case now.closed > 0:
 		d.note(verdictWarning, "consumers", "", "not checked while partitions are unavailable for writes")
-		return nil
+		return
 	case silent > 0:
 		d.note(verdictWarning, "consumers", "", "not checked while nodes are not responding")
-		return nil
+		return
 	}
 	d.checkLag(ctx, c)
-	return nil
 }
 
 const connectionLimitRemedy = "the node's log names the limit; close idle clients, or raise max.connections or the " +
@@ -252,7 +273,7 @@ func (d *doctor) visit(ctx context.Context, bootstrap *admin.Client, cluster adm
 	from := bootstrap
 	dialling, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	if own, err := d.kafkaAt(dialling, b.Address); err == nil {
+	if own, err := d.dialer.kafkaAt(dialling, b.Address); err == nil {
 		defer own.Close()
 		from = own
 	} else if len(cluster.Brokers) > 1 {
@@ -275,7 +296,7 @@ func (d *doctor) visit(ctx context.Context, bootstrap *admin.Client, cluster adm
 		remote: isRemote(ctx, b.Address), isUnfit: len(d.unfit[b.ID]) > 0,
 	}
 	if len(cluster.Brokers) > 1 {
-		v.ownFlags = d.argumentsFor(b.Address)
+		v.ownFlags = d.nodeFlags(b.Address)
 	}
 	v.checkListeners(ctx, configs)
 	return true
@@ -305,7 +326,7 @@ func (d *doctor) checkDataDir() {
 	case errors.Is(err, vfs.ErrLocked):
 		d.note(verdictWarning, "data directory", "pass that node's address with --bootstrap; its startup output "+
 			"lists the address, and its log shows whether it is still starting",
-			"a node is running on %s, but not at %s: %v", full, d.bootstrap, err)
+			"a node is running on %s, but not at %s: %v", full, d.dialer.bootstrap, err)
 		return
 	case err != nil:
 		d.note(verdictWrong, "data directory", "make the directory writable by the user that runs the node",
@@ -343,20 +364,21 @@ func (d *doctor) checkLag(ctx context.Context, c *admin.Client) {
 		if lag > 0 && len(described.Members) == 0 {
 			d.note(verdictWarning, "group "+g.Name,
 				"start its consumers, or delete it: duolog group delete "+shell.Operands(g.Name),
-				"%s behind, with no members", count(int(lag), "record"))
+				"%s behind, with no members", text.Count(int(lag), "record"))
 		} else if lag > 0 && !hasCommitted {
 			d.note(verdictWarning, "group "+g.Name,
 				"unless its consumers have just started, check their logs: they may be failing on the first record",
-				"%s behind, with %s and no committed offsets", count(int(lag), "record"), count(len(described.Members),
+				"%s behind, with %s and no committed offsets", text.Count(int(lag), "record"),
+				text.Count(len(described.Members),
 					"member"))
 		}
 	}
 	if worst == "" {
-		d.note(verdictOK, "consumers", "", "%s, no lag", count(len(groups), "group"))
+		d.note(verdictOK, "consumers", "", "%s, no lag", text.Count(len(groups), "group"))
 		return
 	}
-	d.note(verdictOK, "consumers", "", "%s, total lag %s, highest in group %s", count(len(groups), "group"),
-		count(int(total), "record"), worst)
+	d.note(verdictOK, "consumers", "", "%s, total lag %s, highest in group %s", text.Count(len(groups), "group"),
+		text.Count(int(total), "record"), worst)
 }
 
 // unreachable describes why a connection failed.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/text"
 )
 
 // clusterState is one node's view of the cluster.
@@ -97,7 +98,7 @@ func (d *doctor) classifyNodes(now *clusterState, nodes []admin.Node, topics []a
 				"starting or shutting down; it responds to other nodes but does not serve clients")
 		case behind[id] > 0:
 			d.note(verdictWarning, node+", replicas", wait, "%s out of sync; copying from the leaders",
-				count(behind[id], "partition"))
+				text.Count(behind[id], "partition"))
 		}
 	}
 }
@@ -165,7 +166,7 @@ func (d *doctor) checkQuorum(now clusterState) {
 	}
 	silent := len(inactiveVoters(&q))
 	active := len(q.Voters) - silent - len(rejoining)
-	message := fmt.Sprintf("%d of %s active", active, count(len(q.Voters), "voter"))
+	message := fmt.Sprintf("%d of %s active", active, text.Count(len(q.Voters), "voter"))
 	if len(rejoining) > 0 {
 		message += fmt.Sprintf(", %s rejoining", nodeNames(rejoining, "and"))
 	}

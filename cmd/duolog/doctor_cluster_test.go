@@ -85,7 +85,7 @@ func TestDoctorReportsPeerAtConnectionLimit(t *testing.T) {
 		}
 	}()
 	full := admin.Broker{ID: 2, Address: listener.Addr().String()}
-	d := &doctor{dial: &dial{}}
+	d := &doctor{}
 	if d.visit(t.Context(), nil, admin.Members{Brokers: []admin.Broker{{ID: 1}, full}}, full) {
 		t.Error("the node counts as responding")
 	}

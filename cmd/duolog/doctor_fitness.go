@@ -39,7 +39,7 @@ func (d *doctor) findUnfit(ctx context.Context, nodes []admin.Node) map[int32][]
 
 // problemsOf reads a node's problems from its metrics. Other checks report a node or a listener that does not respond.
 func (d *doctor) problemsOf(ctx context.Context, address string) []stats.Problem {
-	c, err := d.kafkaAt(ctx, address)
+	c, err := d.dialer.kafkaAt(ctx, address)
 	if err != nil {
 		return nil
 	}

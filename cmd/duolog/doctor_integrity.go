@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/shell"
+	"github.com/duolog/duolog/internal/text"
 )
 
 // checkIntegrity reports the node's corrupt files and the state of the scrubber.
@@ -28,10 +29,11 @@ func (v *nodeCheck) checkIntegrity(values map[string]float64, metrics string) {
 				remedy += "; repair " + extra + " in the same way"
 			}
 		}
-		v.note(verdictWrong, what, remedy, "%s: %s", count(int(corrupt), "corrupt file"), strings.Join(reasons, "; "))
+		v.note(verdictWrong, what, remedy, "%s: %s", text.Count(int(corrupt), "corrupt file"),
+			strings.Join(reasons, "; "))
 	case repaired > 0:
 		v.note(verdictWarning, what, "check the health of the disk", "%s repaired since the start; none is left",
-			count(int(repaired), "corrupt file"))
+			text.Count(int(repaired), "corrupt file"))
 	case v.settings["log.scrub.enable"] == "false":
 		v.note(verdictOK, what, "", "no corruption is known; the scrubber is disabled (log.scrub.enable)")
 	case values["duolog_scrub_last_pass_timestamp_seconds"] == 0:

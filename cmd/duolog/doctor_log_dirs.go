@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/duolog/duolog/internal/text"
 )
 
 // logDirRows returns the metrics duolog_log_dir_*, by directory and by the rest of the name.
@@ -34,7 +36,7 @@ func logDirRows(metrics string) map[string]map[string]float64 {
 func (v *nodeCheck) checkLogDirs(values map[string]float64, metrics string) {
 	if lost := int(values["duolog_replicas_lost"]); lost > 0 {
 		v.note(verdictWrong, "lost replicas", "the node's log says why they are not recreated (docs/disks.md)",
-			"%s in no online log directory", count(lost, "shard replica"))
+			"%s in no online log directory", text.Count(lost, "shard replica"))
 	}
 	dirs := logDirRows(metrics)
 	busiest := 0.0
@@ -60,7 +62,7 @@ func (v *nodeCheck) checkLogDirs(values map[string]float64, metrics string) {
 		case d["replicas"] == 0:
 			v.note(verdictWarning, "log directory", "raise shards.per.node (docs/disks.md)", "%s has no replica", dir)
 		default:
-			v.note(verdictOK, "log directory", "", "%s has %s, %s free", dir, count(int(d["replicas"]), "replica"),
+			v.note(verdictOK, "log directory", "", "%s has %s, %s free", dir, text.Count(int(d["replicas"]), "replica"),
 				mebibytes(d["free_bytes"]))
 		}
 	}

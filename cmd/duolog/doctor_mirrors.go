@@ -5,6 +5,7 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/shell"
+	"github.com/duolog/duolog/internal/text"
 )
 
 // checkMirrors reports the problems of mirrors, which include their open findings.
@@ -12,7 +13,7 @@ func (d *doctor) checkMirrors(ctx context.Context) {
 	if !d.hasRocketMQ {
 		return
 	}
-	c, err := d.connectRocketMQ(ctx)
+	c, err := d.dialer.connectRocketMQ(ctx)
 	if err != nil {
 		return // the checks of the listeners report it
 	}
@@ -27,7 +28,7 @@ func (d *doctor) checkMirrors(ctx context.Context) {
 		} else {
 			d.note(verdictWarning, "mirror "+m.Name, "list them: duolog mirror status "+shell.Operands(m.Name),
 				"%s, such as: %s",
-				count(len(m.Problems), "problem"), m.Problems[0])
+				text.Count(len(m.Problems), "problem"), m.Problems[0])
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/hostport"
 	"github.com/duolog/duolog/internal/shell"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
@@ -122,7 +123,7 @@ func (v *nodeCheck) tryKafka(ctx context.Context, l config.Listener, address str
 	if l.SASL && security.User == "" {
 		return "accepts connections and requires SASL authentication (--login)", probeTCP(ctx, address)
 	}
-	c, err := admin.DialWith(ctx, security, address, "duolog "+version)
+	c, err := admin.DialWith(ctx, security, address, clientID)
 	if err != nil {
 		return "", err
 	}
@@ -142,7 +143,7 @@ func (v *nodeCheck) tryKafka(ctx context.Context, l config.Listener, address str
 			return "", fmt.Errorf("the node advertises %s, but %s", b.Address, unreachable(b.Address, err))
 		}
 	}
-	return "responds; " + count(len(cluster.Brokers), "address") + " advertised and reachable", nil
+	return "responds; " + text.Count(len(cluster.Brokers), "address") + " advertised and reachable", nil
 }
 
 // tryRocketMQ lists the brokers, as RocketMQ's tools do, and dials each, as a producer would. Unreachable brokers are
@@ -154,7 +155,7 @@ func (v *nodeCheck) tryRocketMQ(ctx context.Context, l config.Listener, address 
 	if err != nil {
 		return "", err
 	}
-	c, err := v.dialRocketMQ(ctx, func(ctx context.Context, address string) (net.Conn, error) {
+	c, err := v.dialer.dialRocketMQ(ctx, func(ctx context.Context, address string) (net.Conn, error) {
 		return security.Dial(ctx, "tcp", address)
 	}, address)
 	if err != nil {
@@ -185,7 +186,7 @@ func (v *nodeCheck) tryRocketMQ(ctx context.Context, l config.Listener, address 
 			}
 		}
 	}
-	return "responds; " + count(reached, "broker") + " in its routes reachable", nil
+	return "responds; " + text.Count(reached, "broker") + " in its routes reachable", nil
 }
 
 // routeError reports that a name server responds, but a broker in its routes is unreachable.
@@ -251,7 +252,7 @@ func symptom(p config.Protocol) string {
 // listener's port on the bootstrap host, if one of them is reachable.
 func (v *nodeCheck) addressRemedy(ctx context.Context, listeners []config.Listener, which int) string {
 	l := listeners[which]
-	_, bootstrap := splitScheme(v.bootstrap)
+	_, bootstrap := splitScheme(v.dialer.bootstrap)
 	found, _, _ := net.SplitHostPort(bootstrap)
 	better, advice := "HOST:PORT", "replace HOST and PORT with an address that these clients can reach"
 	for _, host := range []string{l.Host, found} {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/shell"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/placement"
 )
 
@@ -38,14 +39,14 @@ func (d *doctor) evaluatePartitions(r *placement.Report) {
 			"if this persists, check both shards, or cancel it: duolog partition cancel "+move,
 			"%s", summarizeMoves(r.Moving[stalled:stalled+1]))
 	case len(r.Moving) > 0:
-		d.note(verdictOK, check, "", "%s in progress; see duolog partition moves", count(len(r.Moving), "move"))
+		d.note(verdictOK, check, "", "%s in progress; see duolog partition moves", text.Count(len(r.Moving), "move"))
 	case len(r.PartitionMoves) > 0 && !r.PartitionBalancer:
 		d.note(verdictWarning, check, "run duolog node rebalance, or enable balancer.enable and "+
 			"balancer.partitions.enable on all nodes", "%s would even out the nodes",
-			count(len(r.PartitionMoves), "move"))
+			text.Count(len(r.PartitionMoves), "move"))
 	}
 	if r.ExcessShards > 0 && !slices.ContainsFunc(r.Shards, func(s placement.ShardReport) bool { return s.Surplus }) {
-		d.note(verdictOK, "surplus shards", "", "%s kept: %s", count(r.ExcessShards, "shard"), keptShards(r))
+		d.note(verdictOK, "surplus shards", "", "%s kept: %s", text.Count(r.ExcessShards, "shard"), keptShards(r))
 	}
 }
 
@@ -75,7 +76,7 @@ func keptShards(r *placement.Report) string {
 }
 
 func (d *doctor) evaluatePlacement(r *placement.Report) {
-	before := d.count(verdictWarning)
+	before := d.findings.count(verdictWarning)
 	remedy := "run duolog node rebalance, or set balancer.enable=true on all nodes"
 	if r.Balancer && r.Paused != "" {
 		remedy = "the balancer continues when the cluster is stable: " + r.Paused
@@ -107,8 +108,8 @@ func (d *doctor) evaluatePlacement(r *placement.Report) {
 			d.note(verdictWarning, check, "do not stop the node yet", "%s", n.Waiting)
 		}
 	}
-	skew := fmt.Sprintf("nodes differ by up to %s and %s", count(r.ReplicaSkew, "replica"),
-		count(r.LeaderSkew, "preferred leader"))
+	skew := fmt.Sprintf("nodes differ by up to %s and %s", text.Count(r.ReplicaSkew, "replica"),
+		text.Count(r.LeaderSkew, "preferred leader"))
 	balancing := slices.ContainsFunc(r.Moves, func(m placement.MoveReport) bool {
 		return m.Reason == placement.BalanceReplicas || m.Reason == placement.BalanceLeaders
 	})
@@ -117,12 +118,13 @@ func (d *doctor) evaluatePlacement(r *placement.Report) {
 		d.note(verdictWarning, "placement", remedy, "skew: %s", skew)
 	case len(r.SlotMoves) > 0:
 		d.note(verdictWarning, "placement", remedy, "group and transaction coordinators are not spread evenly")
-	case d.count(verdictWarning) > before:
+	case d.findings.count(verdictWarning) > before:
 	case max(r.ReplicaSkew, r.LeaderSkew) <= 1:
-		d.note(verdictOK, "placement", "", "%s, balanced and without rack violations", count(len(r.Shards), "shard"))
+		d.note(verdictOK, "placement", "", "%s, balanced and without rack violations",
+			text.Count(len(r.Shards), "shard"))
 	case pinned > 0:
 		d.note(verdictWarning, "placement", "if that is not intended: duolog node rebalance --unpin",
-			"skew: %s, with %s", skew, count(pinned, "pinned shard"))
+			"skew: %s, with %s", skew, text.Count(pinned, "pinned shard"))
 	default:
 		d.note(verdictWarning, "placement", "give all racks the same number of nodes, and all nodes free disk space",
 			"skew: %s, and no move can reduce that", skew)

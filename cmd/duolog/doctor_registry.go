@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/internal/text"
 )
 
 // probeRegistry requests the root of the schema registry's API.
@@ -39,7 +40,7 @@ func (v *nodeCheck) checkSchemas(values map[string]float64) {
 	if versions == 0 {
 		return
 	}
-	message := fmt.Sprintf("%s; %.0f %% of its capacity", count(int(versions), "schema version"), 100*used)
+	message := fmt.Sprintf("%s; %.0f %% of its capacity", text.Count(int(versions), "schema version"), 100*used)
 	if used >= nearlyFull {
 		v.note(verdictWarning, "schema registry", "remove unused versions: duolog schema delete SUBJECT --permanent",
 			"%s; a full registry rejects new versions", message)

@@ -107,7 +107,7 @@ func (v *nodeCheck) webClientFor(l config.Listener) (client *http.Client, privat
 	if err != nil {
 		return nil, false, err
 	}
-	private = l.TLS && (!security.TLS.InsecureSkipVerify || v.options["tls-insecure"] == "true") ||
+	private = l.TLS && (!security.TLS.InsecureSkipVerify || v.dialer.options["tls-insecure"] == "true") ||
 		!v.remote && hostport.IsLoopback(l.AdvertisedHost)
 	return &http.Client{
 		Transport: &http.Transport{
@@ -140,13 +140,13 @@ func (v *nodeCheck) scrape(ctx context.Context, l config.Listener, address strin
 		return nil, err
 	}
 	response, err := client.Do(request)
-	if err == nil && response.StatusCode == http.StatusForbidden && v.options["login"] != "" {
+	if err == nil && response.StatusCode == http.StatusForbidden && v.dialer.options["login"] != "" {
 		_ = response.Body.Close() // read-only
 		if !private {
 			return nil, errors.New("authentication is required, and the password is sent only over HTTPS with " +
 				"--tls or --tls-ca, or to a loopback address")
 		}
-		request.SetBasicAuth(v.options["login"], v.options[passwordOption])
+		request.SetBasicAuth(v.dialer.options["login"], v.dialer.options[passwordOption])
 		response, err = client.Do(request)
 	}
 	if err != nil || response.StatusCode == http.StatusOK {

@@ -23,7 +23,7 @@ func listenerURL(l config.Listener, address string) string {
 // securityOf returns the connection settings for a listener. Without TLS flags the certificate is not verified, because
 // only reachability is being checked.
 func (v *nodeCheck) securityOf(l config.Listener) (*admin.Security, error) {
-	given, err := v.security()
+	given, err := v.dialer.options.security()
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func (v *nodeCheck) securityOf(l config.Listener) (*admin.Security, error) {
 
 // checkChain verifies a listener's certificate chain as a client would.
 func (v *nodeCheck) checkChain(ctx context.Context, l config.Listener, address string) {
-	given, err := v.security()
+	given, err := v.dialer.options.security()
 	if err != nil || !v.hasCertificate(l) {
 		return
 	}

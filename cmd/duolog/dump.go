@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"regexp"
 	"strconv"
@@ -27,12 +28,12 @@ type field struct {
 
 // printer writes lines as text ("kind a=1 b=2") or as one JSON object each. It keeps the first write error.
 type printer struct {
-	w    writer
+	w    io.Writer
 	json bool
 	err  error
 }
 
-func newPrinter(w writer, output string) *printer { return &printer{w: w, json: output == "json"} }
+func newPrinter(w io.Writer, output string) *printer { return &printer{w: w, json: output == "json"} }
 
 // line writes one line. Leading spaces in kind appear only in text output.
 func (p *printer) line(kind string, fields ...field) {

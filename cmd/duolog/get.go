@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -17,7 +18,7 @@ import (
 )
 
 // readFlags holds the connection settings of commands that read messages.
-type readFlags struct{ dial }
+type readFlags struct{ Env }
 
 func (d *readFlags) flags(cmd *cobra.Command) { d.addFlags(cmd.Flags()) }
 
@@ -58,7 +59,7 @@ func newGet() *cobra.Command {
 			if err := g.check(cmd, topic); err != nil {
 				return err
 			}
-			unconnected := g.dial
+			unconnected := g.Dialer
 			c, err := g.open(cmd)
 			if err != nil {
 				return err
@@ -78,7 +79,7 @@ func newGet() *cobra.Command {
 					shown[i].Decoded = d.decode(&found[i])
 				}
 			}
-			return g.print(cmd.OutOrStdout(), shown, func(w writer) error { return writeMessages(w, shown) })
+			return g.print(cmd.OutOrStdout(), shown, func(w io.Writer) error { return writeMessages(w, shown) })
 		},
 	}
 	g.flags(cmd)
@@ -110,16 +111,16 @@ func (g *getFlags) check(cmd *cobra.Command, topic string) error {
 	_, _, notOffsetID := rocketfmt.ParseOffsetMessageID(g.id)
 	switch {
 	case given != 1:
-		return fmt.Errorf("%w: specify exactly one of --key, --id, --offset and --time; got %d", errUsage, given)
+		return fmt.Errorf("%w: specify exactly one of --key, --id, --offset and --time; got %d", admin.ErrUsage, given)
 	case topic == "" && (g.id == "" || notOffsetID != nil):
 		return fmt.Errorf("%w: a topic is required (duolog get TOPIC), except with an offset message id (32 or 56 "+
-			"hexadecimal digits)", errUsage)
+			"hexadecimal digits)", admin.ErrUsage)
 	case (cmd.Flags().Changed("queue") || cmd.Flags().Changed("partition")) && !cmd.Flags().Changed("offset"):
-		return fmt.Errorf("%w: --queue and --partition require --offset", errUsage)
+		return fmt.Errorf("%w: --queue and --partition require --offset", admin.ErrUsage)
 	case g.limit < 1:
-		return fmt.Errorf("%w: --limit is %d, must be positive", errUsage, g.limit)
+		return fmt.Errorf("%w: --limit is %d, must be positive", admin.ErrUsage, g.limit)
 	case cmd.Flags().Changed("offset") && g.offset < 0:
-		return fmt.Errorf("%w: --offset is %d, must not be negative", errUsage, g.offset)
+		return fmt.Errorf("%w: --offset is %d, must not be negative", admin.ErrUsage, g.offset)
 	}
 	for _, m := range []struct {
 		flag, text string
@@ -144,7 +145,7 @@ func parseTimeFlag(flag, text string, now time.Time) (time.Time, error) {
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil {
 		return t, fmt.Errorf("%w: invalid --%s %q; use a time such as 2026-01-31T09:00:00Z or a duration such as 7d",
-			errUsage, flag, text)
+			admin.ErrUsage, flag, text)
 	}
 	return t, nil
 }
@@ -170,7 +171,7 @@ func (g *getFlags) find(ctx context.Context, c *client.Client, topic string) ([]
 const brokerUsage = "interpret --queue as the RocketMQ queue id on this broker"
 
 // writeMessages writes each message as a line, the headers that its producer set, and its body.
-func writeMessages(w writer, found []admin.Message) error {
+func writeMessages(w io.Writer, found []admin.Message) error {
 	for i := range found {
 		m, decoded := &found[i].Message, found[i].Decoded
 		if _, err := fmt.Fprintf(w, "%s %s   born %s   stored %s%s\n", m.Topic, m.Location(), timestamp(m.Born),
@@ -192,11 +193,11 @@ func writeMessages(w writer, found []admin.Message) error {
 				fmt.Fprintf(w, "  %s = %s\n", text.Printable(h.Key), text.Printable(string(h.Value)))
 			}
 		}
-		size := count(len(m.Body), "byte") + ": "
+		size := text.Count(len(m.Body), "byte") + ": "
 		if _, value := decoded.Parts(); r.Value == nil {
 			size = ""
 		} else if value.Or(nil) != nil {
-			size = fmt.Sprintf("%s, %s schema %s: ", count(len(m.Body), "byte"), value.SchemaType,
+			size = fmt.Sprintf("%s, %s schema %s: ", text.Count(len(m.Body), "byte"), value.SchemaType,
 				cmp.Or(value.SchemaGUID, strconv.Itoa(value.SchemaID)))
 		}
 		if _, err := fmt.Fprintf(w, "  %s%s\n", size, bodyText(m, decoded)); err != nil {

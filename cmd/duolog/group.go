@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -27,17 +28,18 @@ func newGroup() *cobra.Command {
 
 Groups are shared by both protocols: Kafka and RocketMQ consumers with the same group name use the same offsets.`,
 	}
-	d := newDial(cmd)
-	cmd.AddCommand(d.groups())
-	for _, sub := range []*cobra.Command{d.describeGroup(), d.groupMembers(), d.resetGroup(), d.groupConfig(),
-		d.alterGroup(), d.moveGroup(),
-		d.pauseGroup(), d.resumeGroup(), d.deleteGroup()} {
-		cmd.AddCommand(d.withCompletion(sub, groupNames))
+	env := newEnv(cmd)
+	cmd.AddCommand(newGroupList(env))
+	for _, sub := range []*cobra.Command{newGroupDescribe(env), newGroupMembers(env), newGroupReset(env),
+		newGroupConfig(env),
+		newGroupAlter(env), newGroupMove(env),
+		newGroupPause(env), newGroupResume(env), newGroupDelete(env)} {
+		cmd.AddCommand(env.withCompletion(sub, groupNames))
 	}
 	return cmd
 }
 
-func (d *dial) groups() *cobra.Command {
+func newGroupList(env *Env) *cobra.Command {
 	var states, protocols []string
 	var lag bool
 	cmd := &cobra.Command{
@@ -51,7 +53,7 @@ func (d *dial) groups() *cobra.Command {
 			}
 			progress, stop := startActivity(cmd, "waiting for the cluster")
 			defer stop()
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				all, err := c.GroupsOf(ctx, protocols, states...)
 				if err != nil {
 					return err
@@ -69,7 +71,7 @@ func (d *dial) groups() *cobra.Command {
 						fmt.Fprintln(cmd.ErrOrStderr(), "warning: some lag is unavailable:", text.Escape(err.Error()))
 					}
 				}
-				return d.print(cmd.OutOrStdout(), groups, func(w writer) error { return writeGroups(w, groups) })
+				return env.print(cmd.OutOrStdout(), groups, func(w io.Writer) error { return writeGroups(w, groups) })
 			})
 		},
 	}
@@ -120,7 +122,7 @@ func describeAll(
 	return remaining, failure
 }
 
-func writeGroups(w writer, groups []listedGroup) error {
+func writeGroups(w io.Writer, groups []listedGroup) error {
 	skips := slices.ContainsFunc(groups, func(g listedGroup) bool {
 		return g.GroupDescription != nil && hasSkipped(g.GroupDescription)
 	})
@@ -162,7 +164,7 @@ func kind(g admin.Group) string {
 	return orDash(g.Kind)
 }
 
-func (d *dial) describeGroup() *cobra.Command {
+func newGroupDescribe(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "describe NAME…",
 		Example: "  duolog group describe billing -o json",
@@ -176,24 +178,24 @@ first record. SKIPPED appears if retention or a trim deleted records before the 
 MEMBER is the partition's consumer. RocketMQ consumers assign partitions on the client side, so the command asks them.
 POP and gRPC consumers share all partitions.`,
 	}
-	return d.each(cmd, groupResource.forReading(cmd),
+	return env.each(cmd, groupResource.forReading(cmd),
 		func(ctx context.Context, c *admin.Client, name string) (result, error) {
-			shown, err := c.GroupStatus(ctx, d.connectRocketMQ, name)
+			shown, err := c.GroupStatus(ctx, env.connectRocketMQ, name)
 			if err != nil {
 				return result{}, err
 			}
-			shown.AddClientAssignments(ctx, d.connectRocketMQ)
+			shown.AddClientAssignments(ctx, env.connectRocketMQ)
 			g := shown.GroupDescription
 			if shown.Paused {
 				g.State += ", paused"
 			}
-			return result{shown, func(w writer) error {
+			return result{shown, func(w io.Writer) error {
 				return cmp.Or(writeGroup(w, &g), writeInFlight(w, shown.InFlight, time.Now()))
 			}}, nil
 		})
 }
 
-func writeGroup(w writer, g *admin.GroupDescription) error {
+func writeGroup(w io.Writer, g *admin.GroupDescription) error {
 	if err := writeGroups(w, []listedGroup{{g.Group, g}}); err != nil {
 		return err
 	}
@@ -254,7 +256,7 @@ func readers(g *admin.GroupDescription) map[string]map[int32]string {
 	return by
 }
 
-func writeMembers(w writer, members []admin.Member) error {
+func writeMembers(w io.Writer, members []admin.Member) error {
 	if len(members) == 0 {
 		return nil
 	}
@@ -281,20 +283,20 @@ func partitions(assigned map[string][]int32) string {
 	return strings.Join(texts, " ")
 }
 
-func (d *dial) groupMembers() *cobra.Command {
+func newGroupMembers(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "members NAME",
 		Example: "  duolog group members billing",
 		Short:   "Show a group's members",
 		Args:    exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				g, err := c.DescribeGroup(ctx, args[0])
 				if err != nil {
 					return groupResource.explain(ctx, c, args[0], err)
 				}
-				g.AddClientAssignments(ctx, d.connectRocketMQ)
-				return d.print(cmd.OutOrStdout(), g.Members, func(w writer) error {
+				g.AddClientAssignments(ctx, env.connectRocketMQ)
+				return env.print(cmd.OutOrStdout(), g.Members, func(w io.Writer) error {
 					if len(g.Members) == 0 {
 						_, err := fmt.Fprintf(w, "group %s has no members\n", text.Name(g.Name))
 						return err
@@ -306,11 +308,11 @@ func (d *dial) groupMembers() *cobra.Command {
 	}
 }
 
-func (d *dial) deleteGroup() *cobra.Command {
+func newGroupDelete(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAME…",
 		Example: "  duolog group delete billing\n  duolog group delete --regex 'console-consumer-.*'",
 		Short:   "Delete empty groups and their offsets",
 	}
-	return d.each(cmd, groupResource.forChanging(cmd), reporting("deleted", (*admin.Client).DeleteGroup))
+	return env.each(cmd, groupResource.forChanging(cmd), reporting("deleted", (*admin.Client).DeleteGroup))
 }

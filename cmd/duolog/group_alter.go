@@ -10,7 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/text"
 )
 
-func (d *dial) groupConfig() *cobra.Command {
+func newGroupConfig(env *Env) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:     "config NAME [KEY…]",
@@ -21,12 +21,12 @@ func (d *dial) groupConfig() *cobra.Command {
 Without keys, only non-default configs are shown; --all shows every config.`,
 		Args: atLeast("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				configs, err := c.GroupConfigs(ctx, args[0], args[1:]...)
 				if err != nil {
 					return fmt.Errorf("group %q: %w", args[0], err)
 				}
-				return d.printConfigs(cmd.OutOrStdout(), configs, all || len(args) > 1)
+				return printConfigs(env, cmd.OutOrStdout(), configs, all || len(args) > 1)
 			})
 		},
 	}
@@ -34,7 +34,7 @@ Without keys, only non-default configs are shown; --all shows every config.`,
 	return cmd
 }
 
-func (d *dial) alterGroup() *cobra.Command {
+func newGroupAlter(env *Env) *cobra.Command {
 	var set, unset []string
 	cmd := &cobra.Command{
 		Use:     "alter NAME",
@@ -48,9 +48,9 @@ func (d *dial) alterGroup() *cobra.Command {
 			}
 			changes := admin.Changes(configs, unset)
 			if len(changes) == 0 {
-				return fmt.Errorf("%w: no changes; specify --config or --delete-config", errUsage)
+				return fmt.Errorf("%w: no changes; specify --config or --delete-config", admin.ErrUsage)
 			}
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.AlterGroup(ctx, args[0], changes...); err != nil {
 					return err
 				}
@@ -58,7 +58,7 @@ func (d *dial) alterGroup() *cobra.Command {
 				if err != nil {
 					return fmt.Errorf("group %q was changed, but cannot be described: %w", args[0], err)
 				}
-				return d.printConfigs(cmd.OutOrStdout(), configs, false)
+				return printConfigs(env, cmd.OutOrStdout(), configs, false)
 			})
 		},
 	}
@@ -67,7 +67,7 @@ func (d *dial) alterGroup() *cobra.Command {
 	return cmd
 }
 
-func (d *dial) pauseGroup() *cobra.Command {
+func newGroupPause(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "pause NAME",
 		Example: "  duolog group pause billing",
@@ -78,29 +78,29 @@ kept, and lag grows.
 The groups of Kafka clients and MQTT shared subscriptions cannot be paused, even while they have no members.`,
 		Args: exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.PauseGroup(ctx, args[0]); err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]string{"paused": args[0]}, "paused %s",
+				return env.printf(cmd.OutOrStdout(), map[string]string{"paused": args[0]}, "paused %s",
 					text.Name(args[0]))
 			})
 		},
 	}
 }
 
-func (d *dial) resumeGroup() *cobra.Command {
+func newGroupResume(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "resume NAME",
 		Example: "  duolog group resume billing",
 		Short:   "Resume delivery to a paused group",
 		Args:    exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.ResumeGroup(ctx, args[0]); err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]string{"resumed": args[0]}, "resumed %s",
+				return env.printf(cmd.OutOrStdout(), map[string]string{"resumed": args[0]}, "resumed %s",
 					text.Name(args[0]))
 			})
 		},

@@ -2,12 +2,13 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
-func writeInFlight(w writer, queues []remoting.LeasedQueue, now time.Time) error {
+func writeInFlight(w io.Writer, queues []remoting.LeasedQueue, now time.Time) error {
 	if len(queues) == 0 {
 		return nil
 	}
@@ -30,7 +31,7 @@ func writeInFlight(w writer, queues []remoting.LeasedQueue, now time.Time) error
 
 // writeHolders prints the members that hold in-flight messages. Holders of messages delivered by a previous leader are
 // unknown.
-func writeHolders(w writer, queues []remoting.LeasedQueue, now time.Time) error {
+func writeHolders(w io.Writer, queues []remoting.LeasedQueue, now time.Time) error {
 	table, rows := newTable(w, "HELD BY", "TOPIC", "PARTITION", "IN FLIGHT", "FIRST OFFSET", "MAX DELIVERIES",
 		"MAX AGE"), 0
 	for _, q := range queues {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,7 +12,7 @@ import (
 	"github.com/duolog/duolog/internal/text"
 )
 
-func (d *dial) moveGroup() *cobra.Command {
+func newGroupMove(env *Env) *cobra.Command {
 	var shard string
 	cmd := &cobra.Command{
 		Use:   "move GROUP --shard SHARD",
@@ -26,7 +27,7 @@ it. The balancer then moves other slots to keep their number even. duolog node r
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var moved admin.Coordinator
 			started := false
-			err := d.poll(cmd, time.Minute, func(ctx context.Context, c *admin.Client) (_ string, err error) {
+			err := env.poll(cmd, time.Minute, func(ctx context.Context, c *admin.Client) (_ string, err error) {
 				if started {
 					moved, err = c.CoordinatorOf(ctx, args[0])
 				} else {
@@ -47,7 +48,7 @@ it. The balancer then moves other slots to keep their number even. duolog node r
 			if err != nil {
 				return fmt.Errorf("move group %q: %w", text.Short(args[0], text.MaxName), err)
 			}
-			return d.print(cmd.OutOrStdout(), moved, func(w writer) error {
+			return env.print(cmd.OutOrStdout(), moved, func(w io.Writer) error {
 				_, err := fmt.Fprintf(w, "group %q is coordinated by shard %s (slot %d)\n", moved.Group, moved.Shard,
 					moved.Slot)
 				return err

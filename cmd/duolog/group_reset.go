@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ type reset struct {
 	dryRun bool
 }
 
-func (d *dial) resetGroup() *cobra.Command {
+func newGroupReset(env *Env) *cobra.Command {
 	var to reset
 	cmd := &cobra.Command{
 		Use:   "reset NAME",
@@ -43,12 +44,12 @@ A topic can be limited to some partitions: orders:0,1. Out-of-range offsets are 
 			if err != nil {
 				return err
 			}
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
-				moves, err := c.ResetGroup(ctx, d.connectRocketMQ, args[0], r)
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+				moves, err := c.ResetGroup(ctx, env.connectRocketMQ, args[0], r)
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), moves, func(w writer) error {
+				return env.print(cmd.OutOrStdout(), moves, func(w io.Writer) error {
 					return writeMoves(w, moves, to.dryRun)
 				})
 			})
@@ -80,13 +81,13 @@ func (r *reset) parse() (to admin.Reset, err error) {
 	}
 	if strategies != 1 {
 		return to, fmt.Errorf("%w: specify exactly one of --to-earliest, --to-latest, --to-offset, --to-time, --shift",
-			errUsage)
+			admin.ErrUsage)
 	}
 	if r.byOffset && r.offset < 0 {
-		return to, fmt.Errorf("%w: --to-offset is %d, must not be negative", errUsage, r.offset)
+		return to, fmt.Errorf("%w: --to-offset is %d, must not be negative", admin.ErrUsage, r.offset)
 	}
 	if r.stored && r.time == "" {
-		return to, fmt.Errorf("%w: --stored requires --to-time", errUsage)
+		return to, fmt.Errorf("%w: --stored requires --to-time", admin.ErrUsage)
 	}
 	if r.time != "" {
 		if ms, err := millis(r.time); err == nil {
@@ -109,7 +110,7 @@ func millis(text string) (int64, error) {
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil || t.UnixMilli() < 0 {
 		return 0, fmt.Errorf("%w: invalid --to-time %q; use a time such as 2026-11-25T09:00:00Z or Unix milliseconds",
-			errUsage, text)
+			admin.ErrUsage, text)
 	}
 	return t.UnixMilli(), nil
 }
@@ -126,7 +127,7 @@ func wantedPartitions(texts []string) (map[string][]int32, error) {
 		for number := range strings.SplitSeq(list, ",") {
 			n, err := strconv.ParseInt(number, 10, 32)
 			if err != nil || n < 0 {
-				return nil, fmt.Errorf("%w: --topic %q: invalid partition %q", errUsage, text, number)
+				return nil, fmt.Errorf("%w: --topic %q: invalid partition %q", admin.ErrUsage, text, number)
 			}
 			wanted[topic] = append(wanted[topic], int32(n))
 		}
@@ -134,7 +135,7 @@ func wantedPartitions(texts []string) (map[string][]int32, error) {
 	return wanted, nil
 }
 
-func writeMoves(w writer, moves []admin.Move, dryRun bool) error {
+func writeMoves(w io.Writer, moves []admin.Move, dryRun bool) error {
 	table := newTable(w, "TOPIC", "PARTITION", "FROM", "TO")
 	for _, m := range moves {
 		table.row(m.Topic, m.Partition, orNone(m.From), m.To)

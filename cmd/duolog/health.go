@@ -27,7 +27,7 @@ const healthTimeout = 5 * time.Second
 func newHealth() *cobra.Command {
 	var address, dataDir string
 	var clients bool
-	d := &dial{securityFlags: securityFlags{onDemand: true}} // a profile must not redirect a container's health check
+	env := &Env{onDemand: true} // a profile must not redirect a container's health check
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Check whether a node is ready; exit 1 if it is not",
@@ -42,9 +42,9 @@ func newHealth() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), healthTimeout)
 			defer cancel()
-			if address == "" && d.options != nil {
+			if address == "" && env.options != nil {
 				var err error
-				if address, err = d.webAddress(ctx); err != nil {
+				if address, err = env.httpAddress(ctx); err != nil {
 					return withDialHint(err)
 				}
 			} else if address == "" {
@@ -54,12 +54,12 @@ func newHealth() *cobra.Command {
 				address = reachable(ctx, address)
 			}
 			status, err := readyVia(ctx, webClient, address, clients)
-			if err != nil && d.output == "json" && !errors.Is(err, errUsage) {
+			if err != nil && env.output == "json" && !errors.Is(err, admin.ErrUsage) {
 				status = text.RedactURLs(err.Error())
 			} else if err != nil {
 				return err
 			}
-			printing := d.printf(cmd.OutOrStdout(), health{err == nil, status}, "%s", text.Escape(status))
+			printing := env.printf(cmd.OutOrStdout(), health{err == nil, status}, "%s", text.Escape(status))
 			return errors.Join(err, printing)
 		},
 	}
@@ -67,12 +67,12 @@ func newHealth() *cobra.Command {
 		"address of the node's HTTP listener"+localByDefault)
 	cmd.Flags().StringVar(&dataDir, "data-dir", "", "data directory of the node (default: as for duolog start)")
 	cmd.Flags().BoolVar(&clients, "clients", false, "check only whether the node serves clients")
-	d.addFlags(cmd.Flags())
+	env.addFlags(cmd.Flags())
 	return cmd
 }
 
-// webAddress returns the HTTP address of the node at the bootstrap address.
-func (d *dial) webAddress(ctx context.Context) (string, error) {
+// httpAddress returns the HTTP address of the node at the bootstrap address.
+func (d *Dialer) httpAddress(ctx context.Context) (string, error) {
 	e, err := d.lookup(ctx)
 	if err != nil {
 		return "", err
@@ -102,8 +102,8 @@ func localHTTP(ctx context.Context, own ownNode) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout/2)
 	defer cancel()
-	d := dial{bootstrap: localBootstrap(ctx, ownNode{}, &admin.Security{})}
-	address, _ := d.webAddress(ctx)
+	d := Dialer{bootstrap: localBootstrap(ctx, ownNode{}, &admin.Security{})}
+	address, _ := d.httpAddress(ctx)
 	if address == "" || !accepts(ctx, address) { // such as when the Kafka listener requires a login
 		return defaultAddresses.http
 	}
@@ -124,7 +124,7 @@ func readyVia(ctx context.Context, client *http.Client, address string, clients 
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, webAddress(address)+path, nil)
 	if err != nil {
-		return "", fmt.Errorf("%w: --http %q is not host:port%s", errUsage, address, hostport.Hint(address))
+		return "", fmt.Errorf("%w: --http %q is not host:port%s", admin.ErrUsage, address, hostport.Hint(address))
 	}
 	response, err := client.Do(request)
 	if err != nil {

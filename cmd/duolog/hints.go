@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/text"
 )
@@ -23,9 +24,9 @@ var advisingCommands = []string{"backup", "cluster", "mirror", "node", "partitio
 
 // connectionArguments returns the flags that repeat the connection settings of the command line and the environment,
 // which may be set for one command only. It omits passwords, and pipes, which cannot be read again.
-func (s *securityFlags) connectionArguments(inFlags connectionOptions) (arguments []string) {
-	if name := cmp.Or(s.profile, os.Getenv(profileVariable)); name != "" {
-		if f, err := readProfiles(); err != nil || name != cmp.Or(f.Current, noProfile) || s.profile != "" {
+func (env *Env) connectionArguments(inFlags connectionOptions) (arguments []string) {
+	if name := cmp.Or(env.profile, os.Getenv(profileVariable)); name != "" {
+		if f, err := readProfiles(); err != nil || name != cmp.Or(f.Current, noProfile) || env.profile != "" {
 			arguments = append(arguments, "--profile", name)
 		}
 	}
@@ -36,10 +37,11 @@ func (s *securityFlags) connectionArguments(inFlags connectionOptions) (argument
 			value, given = inEnvironment[name]
 		}
 		switch {
-		case !given, name == passwordOption, value != s.options[name]: // a source with higher precedence replaced it
+		case !given, name == passwordOption, value != env.options[name]: // a source with higher precedence replaced it
 		case slices.Contains(fileOptions, name) && isStream(value):
-			if name == "command-config" && s.options["bootstrap"] != "" && !slices.Contains(arguments, "--bootstrap") {
-				arguments = append(arguments, "--bootstrap", text.RedactURLs(s.options["bootstrap"]))
+			if name == "command-config" && env.options["bootstrap"] != "" &&
+				!slices.Contains(arguments, "--bootstrap") {
+				arguments = append(arguments, "--bootstrap", text.RedactURLs(env.options["bootstrap"]))
 			}
 		case name != "tls" && name != "tls-insecure":
 			arguments = append(arguments, "--"+name, text.RedactURLs(value))
@@ -57,18 +59,17 @@ var commandOrQuotation = regexp.MustCompile(
 	`\b"|"(?:[^"\\\n]|\\.)*"|(?:^|[ =])\$?(?:'[^'\n]*'|\\')+|\bduolog(?: [a-z][a-z-]*)+`)
 
 // withConnection adds the command's connection flags to the commands that a message suggests.
-func (s *securityFlags) withConnection(message string) string {
-	if len(s.arguments) == 0 || !strings.Contains(message, "duolog ") {
+func (env *Env) withConnection(message string) string {
+	if env.root == nil || len(env.arguments) == 0 || !strings.Contains(message, "duolog ") {
 		return message
 	}
-	root := newRoot()
 	var out strings.Builder
 	for {
 		found := commandOrQuotation.FindStringIndex(message)
 		if found == nil {
 			return out.String() + message
 		}
-		cmd, length := commandAt(root, message[found[0]:found[1]])
+		cmd, length := commandAt(env.root, message[found[0]:found[1]])
 		end := found[1]
 		if cmd != nil {
 			end = found[0] + length
@@ -76,18 +77,18 @@ func (s *securityFlags) withConnection(message string) string {
 		out.WriteString(message[:end])
 		message = message[end:]
 		if cmd != nil && connects(cmd) && !isComplete.MatchString(message) {
-			out.WriteString(" " + shell.Join(s.arguments...))
+			out.WriteString(" " + shell.Join(env.arguments...))
 		}
 	}
 }
 
 // errorWithConnection is withConnection for the error of a command. A usage error only explains the syntax.
 func errorWithConnection(cmd *cobra.Command, err error) error {
-	s := connectionOf(cmd.Flags())
-	if err == nil || s == nil || errors.Is(err, errUsage) {
+	env := connectionOf(cmd.Flags())
+	if err == nil || env == nil || errors.Is(err, admin.ErrUsage) {
 		return err
 	}
-	return &rewordedError{s.withConnection(completeDenial(err.Error())), err}
+	return reword(env.withConnection(completeDenial(err.Error())), err)
 }
 
 // denial matches the authorization error of a node. Its hint has no arguments, because nodes recognize it by its text.
@@ -108,8 +109,8 @@ func completeDenial(message string) string {
 }
 
 // argumentsFor returns the connection flags for a command that must run on the node at address.
-func (s *securityFlags) argumentsFor(address string) string {
-	arguments := slices.Clone(s.arguments)
+func (env *Env) argumentsFor(address string) string {
+	arguments := slices.Clone(env.arguments)
 	if i := slices.Index(arguments, "--bootstrap"); i >= 0 {
 		arguments = slices.Delete(arguments, i, i+2)
 	}

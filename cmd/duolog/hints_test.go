@@ -100,7 +100,7 @@ func TestHintsRunAsPrinted(t *testing.T) {
 }
 
 func TestConnectionFlagsInMessages(t *testing.T) {
-	s := securityFlags{arguments: []string{"--bootstrap", "[::1]:9"}}
+	s := Env{root: newRoot(), arguments: []string{"--bootstrap", "[::1]:9"}}
 	for _, message := range []string{
 		"see duolog doctor@, or the node's log (duolog quorum status@)",
 		"run duolog group delete@ 'duolog doctor'",

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/charset"
 )
 
@@ -170,12 +171,13 @@ func readPassword(stdin io.Reader, flag, file string) (string, error) {
 	}
 	switch {
 	case kind != "":
-		return "", fmt.Errorf("%w: %s: %s is %s, not a password", errUsage, flag, in.name, kind)
+		return "", fmt.Errorf("%w: %s: %s is %s, not a password", admin.ErrUsage, flag, in.name, kind)
 	case password == "":
-		return "", fmt.Errorf("%w: %s: invalid password: the first line of %s is empty", errUsage, flag, in.name)
+		return "", fmt.Errorf("%w: %s: invalid password: the first line of %s is empty", admin.ErrUsage, flag, in.name)
 	case len(password) > maxPasswordBytes:
-		return "", fmt.Errorf("%w: %s: invalid password: the first line of %s is longer than %d bytes", errUsage, flag,
-			in.name, maxPasswordBytes)
+		return "",
+			fmt.Errorf("%w: %s: invalid password: the first line of %s is longer than %d bytes", admin.ErrUsage, flag,
+				in.name, maxPasswordBytes)
 	}
 	return password, nil
 }

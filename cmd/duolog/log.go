@@ -159,7 +159,7 @@ func (l *logs) verify() *cobra.Command {
 				return nil
 			})
 			if err == nil && problems > 0 {
-				err = fmt.Errorf("%s found", count(problems, "problem"))
+				err = fmt.Errorf("%s found", text.Count(problems, "problem"))
 			}
 			if err == nil && l.output != "json" {
 				note := ""

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"strings"
 	"time"
@@ -86,7 +87,7 @@ Exit status 1 means that a log cannot be repaired. That log is left unchanged; r
 			if err := r.checkLevel(); err != nil {
 				return err
 			}
-			_, stop := startActivity(cmd, "checking and repairing "+count(len(names), "log"))
+			_, stop := startActivity(cmd, "checking and repairing "+text.Count(len(names), "log"))
 			defer stop()
 			return l.locked(func() error { return r.run(cmd.OutOrStdout(), names) })
 		},
@@ -114,7 +115,7 @@ func (r *repair) checkLevel() error {
 	return nil
 }
 
-func (r *repair) run(out writer, names []string) (err error) {
+func (r *repair) run(out io.Writer, names []string) (err error) {
 	scratch, staging := r.fs, path.Join(r.dataDir, corruptDir, "staging")
 	if r.dryRun {
 		scratch = vfs.NewMemory()
@@ -147,7 +148,7 @@ func (r *repair) run(out writer, names []string) (err error) {
 	if err := r.print(out, report); err != nil || failed == 0 {
 		return err
 	}
-	return fmt.Errorf("%s cannot be repaired", count(failed, "log"))
+	return fmt.Errorf("%s cannot be repaired", text.Count(failed, "log"))
 }
 
 func (r *repair) plan(staged *vfs.Staged, name string) (plan offline.SalvageReport, err error) {
@@ -250,7 +251,7 @@ func (r *repair) keep(file, as string) error {
 	return vfs.WriteFile(r.fs, as, data)
 }
 
-func (r *repair) print(out writer, report *repairReport) error {
+func (r *repair) print(out io.Writer, report *repairReport) error {
 	if r.output == "json" {
 		return writeJSON(out, report, "")
 	}
@@ -300,7 +301,7 @@ func (r *repair) print(out writer, report *repairReport) error {
 	return err
 }
 
-func printLost(out writer, lost []lostRecords) error {
+func printLost(out io.Writer, lost []lostRecords) error {
 	t := newTable(out, "TOPIC", "PARTITION", "OFFSETS", "RECORDS")
 	for _, l := range lost {
 		offsets, records := fmt.Sprintf("%d-%d", l.First, l.Last), fmt.Sprint(l.Records)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"sync/atomic"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // newLogger returns a logger configured by log.level and log.format, and a function that changes both.
-func newLogger(w writer, o *config.Options) (log *slog.Logger, relog func(level, format string)) {
+func newLogger(w io.Writer, o *config.Options) (log *slog.Logger, relog func(level, format string)) {
 	level, json := new(slog.LevelVar), new(atomic.Bool)
 	relog = func(name, format string) {
 		_ = level.UnmarshalText([]byte(name)) // the name has been validated
@@ -37,7 +38,7 @@ func sanitizeAttr(_ []string, a slog.Attr) slog.Attr {
 }
 
 // controlEscaper escapes terminal control characters in JSON log lines.
-type controlEscaper struct{ to writer }
+type controlEscaper struct{ to io.Writer }
 
 func (e controlEscaper) Write(line []byte) (int, error) {
 	if _, err := e.to.Write(escapeControls(line)); err != nil {

@@ -63,11 +63,11 @@ type entryPoint struct {
 }
 
 // lookup chooses one of the bootstrap addresses and identifies its listener.
-func (d *dial) lookup(ctx context.Context) (e *entryPoint, err error) {
+func (d *Dialer) lookup(ctx context.Context) (e *entryPoint, err error) {
 	d.bootstrap = reachable(ctx, d.bootstrap)
 	scheme, address := splitScheme(d.bootstrap)
 	e = &entryPoint{address: address}
-	if e.security, err = d.security(); err != nil {
+	if e.security, err = d.options.security(); err != nil {
 		return nil, err
 	}
 	switch scheme {

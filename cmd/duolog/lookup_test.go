@@ -89,7 +89,7 @@ func TestPlaintextLookupKeepsHost(t *testing.T) {
 		fmt.Fprint(w, `{"protocol":"HTTP","listeners":[{"protocol":"Kafka","address":"other.invalid:7","tls":true}]}`)
 	}))
 	defer server.Close()
-	d := dial{bootstrap: server.URL, securityFlags: securityFlags{options: connectionOptions{"tls": "true"}}}
+	d := Dialer{bootstrap: server.URL, options: connectionOptions{"tls": "true"}}
 	e, err := d.lookup(t.Context())
 	if err != nil || e.Listeners[0].Address != "127.0.0.1:7" {
 		t.Errorf("%+v, %v", e, err)

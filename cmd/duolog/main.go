@@ -25,8 +25,7 @@ import (
 // version can be overridden by the linker.
 var version = buildinfo.Version
 
-// errUsage marks an invalid command line, as opposed to a failed command.
-var errUsage = admin.ErrUsage
+func init() { clientID = "duolog " + version }
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -46,7 +45,7 @@ func allowForcedExit(ctx context.Context, restore func()) {
 }
 
 // run executes one command line and returns the exit code.
-func run(ctx context.Context, args []string, stdout, stderr writer) int {
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root := newRoot()
 	root.SetArgs(args)
 	root.SetOut(stdout)
@@ -62,7 +61,7 @@ func run(ctx context.Context, args []string, stdout, stderr writer) int {
 	} else {
 		fmt.Fprintln(stderr, "duolog: "+text.Escape(message))
 	}
-	if errors.Is(err, errUsage) {
+	if errors.Is(err, admin.ErrUsage) {
 		return 2
 	}
 	return 1
@@ -169,21 +168,21 @@ func newRoot() *cobra.Command {
 // checkOutput rejects an unknown --output format.
 func checkOutput(cmd *cobra.Command) error {
 	if f := cmd.Flags().Lookup("output"); f != nil && f.Value.String() != "text" && f.Value.String() != "json" {
-		return fmt.Errorf("%w: invalid --output %q; use text or json", errUsage, f.Value)
+		return fmt.Errorf("%w: invalid --output %q; use text or json", admin.ErrUsage, f.Value)
 	}
 	return nil
 }
 
 func newVersion() *cobra.Command {
-	d := &dial{}
+	out := &Printer{}
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return d.printf(cmd.OutOrStdout(), map[string]string{"version": version}, "duolog %s", version)
+			return out.printf(cmd.OutOrStdout(), map[string]string{"version": version}, "duolog %s", version)
 		},
 	}
-	cmd.Flags().StringVarP(&d.output, "output", "o", "text", "text or json")
+	out.addOutputFlag(cmd.Flags())
 	return cmd
 }

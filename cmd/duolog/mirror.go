@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -15,14 +16,13 @@ import (
 )
 
 // mirrorCommands holds the state shared by the mirror subcommands.
-type mirrorCommands struct{ delayCommands }
+type mirrorCommands struct{ *Env }
 
 func newMirror() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "mirror", Short: "Copy topics from Kafka, RocketMQ or duolog with their offsets, and take them over",
 	}
-	m := &mirrorCommands{}
-	m.flags(cmd)
+	m := &mirrorCommands{newEnv(cmd)}
 	cmd.AddCommand(m.create(), m.list(), m.status(), m.verify(), m.accept(), m.update(),
 		m.control(mirrorapi.Pause, "paused", "Stop copying until resume"),
 		m.control(mirrorapi.Resume, "resumed", "Continue a paused or failed copy, or cancel a waiting promotion"),
@@ -37,14 +37,15 @@ func addSelection(cmd *cobra.Command, s *mirrorapi.Selection) {
 		"also select the topics whose whole name matches this regular expression")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.Flags().Changed("topic") && len(s.Topics) == 0 || cmd.Flags().Changed("pattern") && s.Pattern == "" {
-			return fmt.Errorf("%w: --topic and --pattern must not be empty; omit them to select all topics", errUsage)
+			return fmt.Errorf("%w: --topic and --pattern must not be empty; omit them to select all topics",
+				admin.ErrUsage)
 		}
 		return nil
 	}
 }
 
 func (m *mirrorCommands) alter(cmd *cobra.Command, name string, r mirrorapi.Alter) error {
-	return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+	return m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 		return admin.AlterMirror(ctx, c, name, r)
 	})
 }
@@ -151,7 +152,7 @@ func (m *mirrorCommands) takeOver(cmd *cobra.Command, action string) *cobra.Comm
 			case waiting == "" && err != nil:
 				return err
 			case waiting == "":
-				return m.print(cmd.OutOrStdout(), s, func(w writer) error { return printMirror(w, &s) })
+				return m.print(cmd.OutOrStdout(), s, func(w io.Writer) error { return printMirror(w, &s) })
 			case time.Now().After(until):
 				return fmt.Errorf("after %v, the promotion is still waiting (to cancel: duolog mirror resume %s): %s",
 					*wait, args[0], waiting)

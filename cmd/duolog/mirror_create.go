@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -53,7 +54,7 @@ func sourceOf(cmd *cobra.Command) (*mirrorapi.Source, error) {
 	if file := given["command-config"]; file != "" {
 		var err error
 		if o, err = optionsInProperties(file); err != nil {
-			return nil, fmt.Errorf("%w: --source-command-config: %w", errUsage, err)
+			return nil, fmt.Errorf("%w: --source-command-config: %w", admin.ErrUsage, err)
 		}
 	}
 	o.override(given)
@@ -88,7 +89,7 @@ func sourceOf(cmd *cobra.Command) (*mirrorapi.Source, error) {
 		}
 		content, isPEM, err := readCredential(o[option])
 		if err != nil {
-			return nil, fmt.Errorf("%w: --%s%s: %w", errUsage, sourcePrefix, option, err)
+			return nil, fmt.Errorf("%w: --%s%s: %w", admin.ErrUsage, sourcePrefix, option, err)
 		}
 		*to = content
 		if !isPEM {
@@ -98,7 +99,7 @@ func sourceOf(cmd *cobra.Command) (*mirrorapi.Source, error) {
 	return s, nil
 }
 
-var errNoSource = fmt.Errorf("%w: name the source with --from-kafka or --from-rocketmq", errUsage)
+var errNoSource = fmt.Errorf("%w: name the source with --from-kafka or --from-rocketmq", admin.ErrUsage)
 
 const (
 	excludeUsage = "leave out the topics whose whole name matches this regular expression"
@@ -113,7 +114,7 @@ func throttleOf(cmd *cobra.Command) (*int64, error) {
 	}
 	rate, err := parseBytes(strings.TrimSuffix(f.Value.String(), "/s"))
 	if err != nil {
-		return nil, fmt.Errorf("%w: --throttle: %w", errUsage, err)
+		return nil, fmt.Errorf("%w: --throttle: %w", admin.ErrUsage, err)
 	}
 	return &rate, nil
 }
@@ -145,14 +146,15 @@ encrypted, which requires rocketmq.password.key.file on all nodes. For RocketMQ,
 			} else if rate != nil {
 				r.BytesPerSecond = *rate
 			}
-			return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				p, err := admin.CreateMirror(ctx, c, &r)
 				if err == nil {
-					err = m.print(cmd.OutOrStdout(), p, func(w writer) error { return printPreflight(w, r.Name, &p) })
+					err = m.print(cmd.OutOrStdout(), p,
+						func(w io.Writer) error { return printPreflight(w, r.Name, &p) })
 				}
 				if err == nil && len(p.Errors) > 0 {
 					err = fmt.Errorf("preflight check failed with %s; fix the causes, or skip topics with --exclude",
-						count(len(p.Errors), "error"))
+						text.Count(len(p.Errors), "error"))
 				}
 				return err
 			})
@@ -171,7 +173,7 @@ encrypted, which requires rocketmq.password.key.file on all nodes. For RocketMQ,
 	return cmd
 }
 
-func printPreflight(w writer, name string, p *mirrorapi.Preflight) error {
+func printPreflight(w io.Writer, name string, p *mirrorapi.Preflight) error {
 	t := newTable(w, "TOPIC", "PARTITIONS", "OFFSETS", "CONFIGS")
 	for _, topic := range p.Topics {
 		t.row(untruncated(topic.Name), topic.Partitions, topic.Offsets, len(topic.Configs))

@@ -79,7 +79,7 @@ func (r *reverseCommand) run(cmd *cobra.Command, args []string) (err error) {
 		printLabeled(cmd.ErrOrStderr(), "warning", plan.Warnings)
 		return r.awaitFinish(cmd, name, &plan)
 	}
-	err = r.print(cmd.OutOrStdout(), plan, func(w writer) error {
+	err = r.print(cmd.OutOrStdout(), plan, func(w io.Writer) error {
 		if r.yes || !plan.Applied { // otherwise the question has shown it
 			if err := printReversePlan(w, &plan, &r.request); err != nil {
 				return err
@@ -94,7 +94,7 @@ func (r *reverseCommand) run(cmd *cobra.Command, args []string) (err error) {
 func (r *reverseCommand) send(
 	cmd *cobra.Command, name string, request mirrorapi.Reverse,
 ) (plan mirrorapi.ReversePlan, err error) {
-	err = r.call(cmd, func(ctx context.Context, c *rocketclient.Client) (err error) {
+	err = r.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) (err error) {
 		plan, err = admin.ReverseMirror(ctx, c, name, r.selection, request)
 		return err
 	})
@@ -105,11 +105,11 @@ func planError(p *mirrorapi.ReversePlan) error {
 	if len(p.Errors) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the plan has %s, so nothing was changed", count(len(p.Errors), "error"))
+	return fmt.Errorf("the plan has %s, so nothing was changed", text.Count(len(p.Errors), "error"))
 }
 
 var errNotConfirmed = fmt.Errorf("%w: this command writes to the source, and there is no terminal to confirm that; "+
-	"check the plan with --dry-run, and add --yes", errUsage)
+	"check the plan with --dry-run, and add --yes", admin.ErrUsage)
 
 // confirm shows the plan, and returns an error unless the operator agrees.
 func (r *reverseCommand) confirm(cmd *cobra.Command, name string) error {
@@ -142,7 +142,7 @@ func isInteractive(in io.Reader) bool {
 	return err != nil || !os.SameFile(info, null)
 }
 
-func askToContinue(in io.Reader, out writer) error {
+func askToContinue(in io.Reader, out io.Writer) error {
 	fmt.Fprint(out, "Continue? [y/N] ")
 	line, _ := bufio.NewReader(in).ReadString('\n') // the end of the input declines
 	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
@@ -151,7 +151,7 @@ func askToContinue(in io.Reader, out writer) error {
 	return nil
 }
 
-func printReversePlan(w writer, p *mirrorapi.ReversePlan, r *mirrorapi.Reverse) error {
+func printReversePlan(w io.Writer, p *mirrorapi.ReversePlan, r *mirrorapi.Reverse) error {
 	source := text.Printable(strings.Join(p.Addresses, ","))
 	switch {
 	case r.Cancel:
@@ -207,7 +207,7 @@ func (r *reverseCommand) awaitFinish(cmd *cobra.Command, name string, p *mirrora
 		case waiting == "" && err != nil:
 			return err
 		case waiting == "":
-			return r.print(cmd.OutOrStdout(), s, func(w writer) error {
+			return r.print(cmd.OutOrStdout(), s, func(w io.Writer) error {
 				if err := printReversal(w, s.Reverse); err != nil {
 					return err
 				}
@@ -259,7 +259,7 @@ func finishWaitsFor(r *mirrorapi.Reversal, p *mirrorapi.ReversePlan) (string, er
 }
 
 // printReversal prints nothing for a mirror that is not reversed.
-func printReversal(w writer, r *mirrorapi.Reversal) error {
+func printReversal(w io.Writer, r *mirrorapi.Reversal) error {
 	if r == nil {
 		return nil
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -20,12 +21,12 @@ func (m *mirrorCommands) list() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List mirrors with their lag", Example: "  duolog mirror list", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				all, err := admin.Mirrors(ctx, c)
 				if err != nil {
 					return err
 				}
-				return m.print(cmd.OutOrStdout(), all, func(w writer) error {
+				return m.print(cmd.OutOrStdout(), all, func(w io.Writer) error {
 					t := newTable(w, "MIRROR", "STATE", "SOURCE", "TOPICS", "LAG", "PROBLEMS")
 					for _, s := range all {
 						t.row(untruncated(s.Name), s.State, mirrorSource(&s), countsByState(s.TopicStates),
@@ -41,7 +42,7 @@ func (m *mirrorCommands) list() *cobra.Command {
 func (m *mirrorCommands) fetchStatus(
 	cmd *cobra.Command, name string, q mirrorapi.Query,
 ) (s mirrorapi.Status, err error) {
-	err = m.call(cmd, func(ctx context.Context, c *rocketclient.Client) (err error) {
+	err = m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) (err error) {
 		s, err = admin.MirrorStatus(ctx, c, name, q)
 		return err
 	})
@@ -59,7 +60,7 @@ func (m *mirrorCommands) status() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return m.print(cmd.OutOrStdout(), s, func(w writer) error { return printMirror(w, &s) })
+			return m.print(cmd.OutOrStdout(), s, func(w io.Writer) error { return printMirror(w, &s) })
 		},
 	}
 	addSelection(cmd, &q.Selection)
@@ -93,19 +94,19 @@ func mirrorLag(l mirrorapi.Lag) string {
 	return fmt.Sprintf("%s (%s)", offsetOrUnknown(l.Offsets), formatDuration(time.Duration(l.Ms/1000)*time.Second))
 }
 
-func printLabeled(w writer, label string, lines []string) {
+func printLabeled(w io.Writer, label string, lines []string) {
 	for _, line := range lines {
 		fmt.Fprintf(w, "%s: %s\n", label, text.Escape(line))
 	}
 }
 
-func printPending(w writer, p *mirrorapi.Pending) {
+func printPending(w io.Writer, p *mirrorapi.Pending) {
 	if p != nil {
 		fmt.Fprintf(w, "pending at the source: %d delayed and %d half messages\n", p.Delayed, p.Half)
 	}
 }
 
-func printMirror(w writer, s *mirrorapi.Status) error {
+func printMirror(w io.Writer, s *mirrorapi.Status) error {
 	contact := "never"
 	throttle := "none"
 	groups := map[string]int{}
@@ -165,7 +166,7 @@ func printMirror(w writer, s *mirrorapi.Status) error {
 	return nil
 }
 
-func printMirrorPartitions(w writer, topics []mirrorapi.Topic) error {
+func printMirrorPartitions(w io.Writer, topics []mirrorapi.Topic) error {
 	if !slices.ContainsFunc(topics, func(t mirrorapi.Topic) bool { return len(t.Details) > 0 }) {
 		return nil
 	}
@@ -193,7 +194,7 @@ func topicNotes(t *mirrorapi.Topic) (notes []string) {
 			x.ProducerID, x.Partition, x.FirstOffset))
 	}
 	if t.Late > 0 {
-		notes = append(notes, count(int(t.Late), "message")+" arrived from the source after the promotion")
+		notes = append(notes, text.Count(int(t.Late), "message")+" arrived from the source after the promotion")
 	}
 	return notes
 }

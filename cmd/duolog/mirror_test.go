@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/mirrorapi"
 )
@@ -34,8 +35,8 @@ sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule require
 			Protocol: mirrorapi.Kafka, Addresses: []string{"a:1", "b:2"}, User: "u", Password: "p", Mechanism: "PLAIN",
 			TLS: true,
 		}, nil},
-		{[]string{"--source-tls"}, nil, errUsage},
-		{[]string{"--from-kafka", "a:1", "--source-tls-ca", properties + ".absent"}, nil, errUsage},
+		{[]string{"--source-tls"}, nil, admin.ErrUsage},
+		{[]string{"--from-kafka", "a:1", "--source-tls-ca", properties + ".absent"}, nil, admin.ErrUsage},
 	} {
 		cmd := &cobra.Command{}
 		addSourceFlags(cmd.Flags())

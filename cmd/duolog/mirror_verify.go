@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -33,9 +34,9 @@ The exit status is 1 if there are findings that are not accepted.`,
 			if err != nil {
 				return err
 			}
-			err = m.print(cmd.OutOrStdout(), v, func(w writer) error { return printVerification(w, &v, records) })
+			err = m.print(cmd.OutOrStdout(), v, func(w io.Writer) error { return printVerification(w, &v, records) })
 			if open := slices.DeleteFunc(v.Findings, isAccepted); err == nil && len(open) > 0 {
-				return fmt.Errorf("mirror %q has %s", args[0], count(len(open), "open finding"))
+				return fmt.Errorf("mirror %q has %s", args[0], text.Count(len(open), "open finding"))
 			}
 			return err
 		},
@@ -56,7 +57,7 @@ func (m *mirrorCommands) fetchVerification(
 		Findings: []mirrorapi.Finding{}, Skipped: []mirrorapi.SkippedTopic{}, Warnings: []string{},
 	}
 	for more := true; more; more = all.Next != "" {
-		err := m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+		err := m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 			part, err := admin.VerifyMirror(ctx, c, name, selection,
 				mirrorapi.Verify{Records: records, Cursor: all.Next})
 			all.Add(&part)
@@ -69,19 +70,20 @@ func (m *mirrorCommands) fetchVerification(
 	return all, nil
 }
 
-func printVerification(w writer, v *mirrorapi.Verification, records bool) error {
+func printVerification(w io.Writer, v *mirrorapi.Verification, records bool) error {
 	printSkipped(w, v.Skipped)
 	printLabeled(w, "warning", v.Warnings)
 	printFindings(w, v.Findings)
-	compared := []string{count(v.Topics, "topic"), count(v.Partitions, "partition"), count(v.Groups, "group")}
+	compared := []string{text.Count(v.Topics, "topic"), text.Count(v.Partitions, "partition"),
+		text.Count(v.Groups, "group")}
 	if records {
-		compared = append(compared, count(int(v.Records), "record"))
+		compared = append(compared, text.Count(int(v.Records), "record"))
 	}
-	_, err := fmt.Fprintf(w, "compared %s: %s\n", strings.Join(compared, ", "), count(len(v.Findings), "finding"))
+	_, err := fmt.Fprintf(w, "compared %s: %s\n", strings.Join(compared, ", "), text.Count(len(v.Findings), "finding"))
 	return err
 }
 
-func printFindings(w writer, findings []mirrorapi.Finding) {
+func printFindings(w io.Writer, findings []mirrorapi.Finding) {
 	for _, f := range findings {
 		if f.Accepted {
 			fmt.Fprintf(w, "accepted %s\n  %s\n", text.Escape(f.Name), text.Escape(f.Text))
@@ -92,7 +94,7 @@ func printFindings(w writer, findings []mirrorapi.Finding) {
 }
 
 // printSkipped lists the topics that are not copied, in one line per reason.
-func printSkipped(w writer, skipped []mirrorapi.SkippedTopic) {
+func printSkipped(w io.Writer, skipped []mirrorapi.SkippedTopic) {
 	var reasons []string
 	names := map[string][]string{}
 	for _, t := range skipped {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/hostport"
 	"github.com/duolog/duolog/internal/shell"
@@ -135,7 +136,7 @@ func translate(name string, given options, now time.Time) ([]string, error) {
 		if near := config.Nearest(name, mqadminNames()); near != "" {
 			hint = "did you mean " + near + "?"
 		}
-		return nil, fmt.Errorf("%w: unsupported mqadmin command %s; %s", errUsage, name, hint)
+		return nil, fmt.Errorf("%w: unsupported mqadmin command %s; %s", admin.ErrUsage, name, hint)
 	}
 	if err := given.only(name, command.options+command.ignored); err != nil {
 		return nil, err
@@ -147,7 +148,7 @@ func translate(name string, given options, now time.Time) ([]string, error) {
 		}
 	}
 	if name == "sendMessage" && given["b"] != "" && given["i"] == "" {
-		return nil, fmt.Errorf("%w: mqadmin sendMessage requires option -i when -b is given", errUsage)
+		return nil, fmt.Errorf("%w: mqadmin sendMessage requires option -i when -b is given", admin.ErrUsage)
 	}
 	if name == "consumerProgress" && given["g"] == "" {
 		command.template = "group list"
@@ -165,7 +166,7 @@ func translate(name string, given options, now time.Time) ([]string, error) {
 		}
 		switch {
 		case missing != "" && !strings.HasPrefix(word, "--"):
-			return nil, fmt.Errorf("%w: mqadmin %s requires option -%s", errUsage, name, missing)
+			return nil, fmt.Errorf("%w: mqadmin %s requires option -%s", admin.ErrUsage, name, missing)
 		case missing == "":
 			words = append(words, word)
 		}
@@ -187,7 +188,7 @@ func parseMqadminOptions(args []string) (options, error) {
 	for i := 0; i < len(args); i++ {
 		name, value, has := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
 		if !strings.HasPrefix(args[i], "-") || name == "" {
-			return nil, fmt.Errorf("%w: invalid mqadmin option %q", errUsage, args[i])
+			return nil, fmt.Errorf("%w: invalid mqadmin option %q", admin.ErrUsage, args[i])
 		}
 		if !has && i+1 < len(args) && (!strings.HasPrefix(args[i+1], "-") || args[i+1] == "-1") {
 			i++
@@ -224,8 +225,16 @@ func parseMqadminTime(text string, now time.Time) (string, error) {
 		}
 	}
 	if _, err := millis(text); err != nil {
-		return "", errors.Join(errUsage,
+		return "", errors.Join(admin.ErrUsage,
 			fmt.Errorf("invalid -s %q; use now, Unix milliseconds, or a time such as 2026-01-31#09:00:00:000", text))
 	}
 	return text, nil
+}
+
+// mqadminEquivalent returns the duolog command for a command of mqadmin, without its arguments and flags.
+func mqadminEquivalent(name string) (words string, ok bool) {
+	command, ok := mqadminCommands[name]
+	words, _, _ = strings.Cut(command.template, " {")
+	words, _, _ = strings.Cut(words, " --")
+	return words, ok
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/rocketfmt"
 	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/strictjson"
@@ -45,7 +46,7 @@ func (o options) only(command, letters string) error {
 		if letter != "n" && !strings.Contains(letters, letter) {
 			return fmt.Errorf(
 				"%w: mqadmin %s: option -%s is not supported; Apache RocketMQ's own mqadmin also works with duolog",
-				errUsage, command, letter)
+				admin.ErrUsage, command, letter)
 		}
 	}
 	return nil
@@ -59,7 +60,7 @@ func (o options) intValue(letter string, fallback int64) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil {
-		return 0, fmt.Errorf("%w: -%s is %q, not a number", errUsage, letter, text)
+		return 0, fmt.Errorf("%w: -%s is %q, not a number", admin.ErrUsage, letter, text)
 	}
 	return n, nil
 }
@@ -72,7 +73,7 @@ func (o options) boolValue(letter string, fallback bool) (bool, error) {
 	}
 	yes, err := strconv.ParseBool(text)
 	if err != nil {
-		return false, fmt.Errorf("%w: -%s is %q, must be true or false", errUsage, letter, text)
+		return false, fmt.Errorf("%w: -%s is %q, must be true or false", admin.ErrUsage, letter, text)
 	}
 	return yes, nil
 }
@@ -90,7 +91,7 @@ func runBrokerCommand(cmd *cobra.Command, name string, given options) error {
 	command := brokerCommands[name]
 	for letter := range strings.SplitSeq(command.needs, "") {
 		if given[letter] == "" {
-			return fmt.Errorf("%w: mqadmin %s requires option -%s", errUsage, name, letter)
+			return fmt.Errorf("%w: mqadmin %s requires option -%s", admin.ErrUsage, name, letter)
 		}
 	}
 	if err := given.only(name, command.needs+command.takes+"bc"); err != nil {
@@ -98,10 +99,10 @@ func runBrokerCommand(cmd *cobra.Command, name string, given options) error {
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
 	defer cancel()
-	d := dial{}
+	env := Env{}
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	one := given["b"]
-	d.addFlags(flags)
+	env.addFlags(flags)
 	address := given["n"]
 	if strings.Contains(one, ":") {
 		address = one
@@ -112,7 +113,7 @@ func runBrokerCommand(cmd *cobra.Command, name string, given options) error {
 	if err := resolveConnection(ctx, flags); err != nil {
 		return err
 	}
-	c, err := d.connectRocketMQ(ctx)
+	c, err := env.connectRocketMQ(ctx)
 	if err != nil {
 		return err
 	}
@@ -146,7 +147,7 @@ func runBrokerCommand(cmd *cobra.Command, name string, given options) error {
 			sent = true
 		case one == "" && lacksTopic(err): // other brokers may have the topic
 			lacking = err
-		case errors.Is(err, errUsage):
+		case errors.Is(err, admin.ErrUsage):
 			return err
 		default:
 			return fmt.Errorf("broker %s: %w", b.Name, err)
@@ -157,7 +158,7 @@ func runBrokerCommand(cmd *cobra.Command, name string, given options) error {
 		return lacking
 	case !sent:
 		return fmt.Errorf("broker %q not found; see duolog mqadmin clusterList -n %s", one,
-			shell.Quote(d.bootstrap))
+			shell.Quote(env.bootstrap))
 	}
 	return nil
 }
@@ -241,7 +242,7 @@ func setGroup(_ context.Context, _ brokerCaller, given options) (*remoting.Comma
 	}
 	if policy, ok := given["p"]; ok {
 		if err := strictjson.Decode([]byte(policy), &g.RetryPolicy); err != nil {
-			return nil, fmt.Errorf("%w: -p is not a valid JSON retry policy: %w", errUsage, err)
+			return nil, fmt.Errorf("%w: -p is not a valid JSON retry policy: %w", admin.ErrUsage, err)
 		}
 	}
 	r := remoting.NewRequest(remoting.UpdateAndCreateSubscriptionGroup)

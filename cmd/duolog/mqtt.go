@@ -17,15 +17,14 @@ import (
 )
 
 // mqttCommands holds the state shared by the mqtt subcommands.
-type mqttCommands struct{ delayCommands }
+type mqttCommands struct{ *Env }
 
 // maxMQTTList limits the rows of a list, which the command holds in memory.
 const maxMQTTList = 1_000_000
 
 func newMQTT() *cobra.Command {
 	cmd := &cobra.Command{Use: "mqtt", Short: "Manage MQTT sessions, subscriptions and retained messages"}
-	m := &mqttCommands{}
-	m.flags(cmd)
+	m := &mqttCommands{newEnv(cmd)}
 	session := &cobra.Command{Use: "session", Short: "List, describe and delete sessions, and end their subscriptions"}
 	session.AddCommand(m.listSessions(), m.describeSession(), m.deleteSession(), m.unsubscribe())
 	retained := &cobra.Command{Use: "retained", Short: "List, print and delete retained messages"}
@@ -49,7 +48,7 @@ func (p *mqttPaging) addFlags(cmd *cobra.Command, key string) {
 }
 
 // finish writes a table, and a hint if the list continues.
-func (p *mqttPaging) finish(w writer, t *table, next string) error {
+func (p *mqttPaging) finish(w io.Writer, t *table, next string) error {
 	if err := t.flush(); err != nil || next == "" {
 		return err
 	}
@@ -63,12 +62,12 @@ func (m *mqttCommands) listSessions() *cobra.Command {
 		Use: "list [PREFIX]", Short: "List sessions, connected or not, in the order of their client ids",
 		Example: "  duolog mqtt session list sensor-", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				page, err := admin.MQTTSessions(ctx, c, strings.Join(args, ""), paging.after, paging.limit)
 				if err != nil {
 					return err
 				}
-				return m.print(cmd.OutOrStdout(), page, func(w writer) error {
+				return m.print(cmd.OutOrStdout(), page, func(w io.Writer) error {
 					t := newTable(w, "CLIENT ID", "STATE", "SINCE", "USER", "VERSION", "NODE", "ADDRESS", "EXPIRY")
 					for _, s := range page.Sessions {
 						state, since := sessionState(&s)
@@ -96,18 +95,18 @@ func (m *mqttCommands) describeSession() *cobra.Command {
 		Use: "describe CLIENT_ID", Short: "Show a session with its subscriptions and its messages in flight",
 		Example: "  duolog mqtt session describe sensor-17", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				d, err := admin.MQTTSession(ctx, c, args[0])
 				if err != nil {
 					return err
 				}
-				return m.print(cmd.OutOrStdout(), d, func(w writer) error { return printSession(w, &d) })
+				return m.print(cmd.OutOrStdout(), d, func(w io.Writer) error { return printSession(w, &d) })
 			})
 		},
 	}
 }
 
-func printSession(w writer, d *report.SessionDetails) error {
+func printSession(w io.Writer, d *report.SessionDetails) error {
 	state, since := sessionState(&d.Session)
 	t := newTable(w)
 	t.row("client id", untruncated(d.ClientID))
@@ -138,7 +137,7 @@ func (m *mqttCommands) deleteSession() *cobra.Command {
 		Use: "delete CLIENT_ID", Short: "Disconnect a client, discard its session and publish its will",
 		Example: "  duolog mqtt session delete sensor-17", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				if err := admin.DeleteMQTTSession(ctx, c, args[0]); err != nil {
 					return err
 				}
@@ -154,7 +153,7 @@ func (m *mqttCommands) unsubscribe() *cobra.Command {
 		Use: "unsubscribe CLIENT_ID FILTER", Short: "End a subscription; the client is not notified",
 		Example: "  duolog mqtt session unsubscribe dashboard 'sensors/#'", Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				if err := admin.DeleteMQTTSubscription(ctx, c, args[0], args[1]); err != nil {
 					return err
 				}
@@ -171,12 +170,12 @@ func (m *mqttCommands) listRetained() *cobra.Command {
 		Use: "list [FILTER]", Short: "List the retained messages that match a topic filter, by default all",
 		Example: "  duolog mqtt retained list 'sensors/+/status'", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				page, err := admin.MQTTRetained(ctx, c, cmp.Or(strings.Join(args, ""), "#"), paging.after, paging.limit)
 				if err != nil {
 					return err
 				}
-				return m.print(cmd.OutOrStdout(), page, func(w writer) error {
+				return m.print(cmd.OutOrStdout(), page, func(w io.Writer) error {
 					t := newTable(w, "MQTT TOPIC", "QOS", "PUBLISHED", "CLIENT ID", "BYTES", "PAYLOAD")
 					for _, r := range page.Messages {
 						t.row(untruncated(r.Name), r.QoS, timestamp(time.UnixMilli(r.Timestamp).UTC()), r.ClientID,
@@ -197,9 +196,10 @@ func (m *mqttCommands) getRetained() *cobra.Command {
 		Example: "  duolog mqtt retained get sensors/17/status", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" || strings.ContainsAny(args[0], "+#") {
-				return fmt.Errorf("%w: %q is not a topic name; for a filter, use mqtt retained list", errUsage, args[0])
+				return fmt.Errorf("%w: %q is not a topic name; for a filter, use mqtt retained list", admin.ErrUsage,
+					args[0])
 			}
-			return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				page, err := admin.MQTTRetained(ctx, c, args[0], "", 1)
 				if err != nil {
 					return err
@@ -208,7 +208,7 @@ func (m *mqttCommands) getRetained() *cobra.Command {
 					return fmt.Errorf("%q has no retained message", args[0])
 				}
 				r := page.Messages[0]
-				return m.print(cmd.OutOrStdout(), r, func(w writer) error {
+				return m.print(cmd.OutOrStdout(), r, func(w io.Writer) error {
 					payload := r.Payload + string(r.PayloadBase64)
 					if isTerminal(cmd.OutOrStdout()) {
 						payload = text.Printable(payload) + "\n"
@@ -226,7 +226,7 @@ func (m *mqttCommands) deleteRetained() *cobra.Command {
 		Use: "delete MQTT_TOPIC", Short: "Delete a retained message; subscribers are not notified",
 		Example: "  duolog mqtt retained delete sensors/17/status", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return m.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return m.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				if err := admin.DeleteMQTTRetained(ctx, c, args[0]); err != nil {
 					return err
 				}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"strconv"
 	"strings"
@@ -18,15 +19,15 @@ func newNode() *cobra.Command {
 		Use:   "node",
 		Short: "List, rebalance, drain and remove the nodes of the cluster",
 	}
-	d := newDial(cmd)
-	cmd.AddCommand(d.listNodes(), d.drainNode(), d.rebalanceNodes(), d.withNode(&cobra.Command{
+	env := newEnv(cmd)
+	cmd.AddCommand(newNodeList(env), newNodeDrain(env), newNodeRebalance(env), withNode(env, &cobra.Command{
 		Use: "remove NODE", Example: "  duolog node remove 3",
 		Short: "Unregister a permanently stopped node; its replicas and its vote move to other nodes",
 	}, "is removed", func(ctx context.Context, c *admin.Client, id int32) error { return c.RemoveNode(ctx, id) }))
 	return cmd
 }
 
-func (d *dial) listNodes() *cobra.Command {
+func newNodeList(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List all nodes, including those not serving clients",
@@ -34,12 +35,12 @@ func (d *dial) listNodes() *cobra.Command {
 REACHABLE shows whether the node's Kafka address accepts a connection from this machine now.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				nodes, err := listNodes(ctx, c)
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), nodes, func(w writer) error { return writeNodes(w, nodes) })
+				return env.print(cmd.OutOrStdout(), nodes, func(w io.Writer) error { return writeNodes(w, nodes) })
 			})
 		},
 	}
@@ -70,7 +71,7 @@ func listNodes(ctx context.Context, c *admin.Client) ([]listedNode, error) {
 	return listed, nil
 }
 
-func writeNodes(w writer, nodes []listedNode) error {
+func writeNodes(w io.Writer, nodes []listedNode) error {
 	table := newTable(w, "NODE", "ROLES", "RACK", "KAFKA ADDRESS", "SERVING", "REACHABLE")
 	for _, n := range nodes {
 		address, reachable := "-", "-"
@@ -84,8 +85,8 @@ func writeNodes(w writer, nodes []listedNode) error {
 }
 
 // withNode completes cmd as a command that runs do on one node and then prints done.
-func (d *dial) withNode(
-	cmd *cobra.Command, done string, do func(context.Context, *admin.Client, int32) error,
+func withNode(
+	env *Env, cmd *cobra.Command, done string, do func(context.Context, *admin.Client, int32) error,
 ) *cobra.Command {
 	cmd.Args = exactly("a node id")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -93,11 +94,11 @@ func (d *dial) withNode(
 		if err != nil {
 			return err
 		}
-		return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+		return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 			if err := do(ctx, c, id); err != nil {
 				return aboutNode(id, err)
 			}
-			return d.printf(cmd.OutOrStdout(), map[string]any{"node": id, "now": done}, "node %d %s", id, done)
+			return env.printf(cmd.OutOrStdout(), map[string]any{"node": id, "now": done}, "node %d %s", id, done)
 		})
 	}
 	return cmd
@@ -114,7 +115,7 @@ func aboutNode(id int32, err error) error {
 func nodeID(text string) (int32, error) {
 	id, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || id < 0 {
-		return 0, fmt.Errorf("%w: invalid node id %q", errUsage, text)
+		return 0, fmt.Errorf("%w: invalid node id %q", admin.ErrUsage, text)
 	}
 	return int32(id), nil
 }

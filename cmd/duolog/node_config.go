@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -29,12 +30,12 @@ unset.`,
   duolog config diff
   duolog config check server.properties`,
 	}
-	d := newDial(cmd)
-	get := d.settings("get [KEY…]", "Show all settings, or the named ones", cobra.ArbitraryArgs, true)
+	env := newEnv(cmd)
+	get := newConfigShow(env, "get [KEY…]", "Show all settings, or the named ones", cobra.ArbitraryArgs, true)
 	get.Example = "  duolog config get\n  duolog config get num.partitions fileReservedTime -o json"
-	diff := d.settings("diff", "Show non-default settings and their sources", cobra.NoArgs, false)
+	diff := newConfigShow(env, "diff", "Show non-default settings and their sources", cobra.NoArgs, false)
 	get.ValidArgsFunction = completeSettings
-	cmd.AddCommand(get, diff, d.checkSettings(), d.setSettings(), d.unsetSettings(), d.explainSetting())
+	cmd.AddCommand(get, diff, newConfigCheck(env), newConfigSet(env), newConfigUnset(env), newConfigExplain(env))
 	return cmd
 }
 
@@ -67,13 +68,13 @@ func isAlias(c admin.Config) bool {
 	return ok && alias != nil
 }
 
-func (d *dial) settings(use, short string, args cobra.PositionalArgs, all bool) *cobra.Command {
+func newConfigShow(env *Env, use, short string, args cobra.PositionalArgs, all bool) *cobra.Command {
 	return &cobra.Command{
 		Use:   use,
 		Short: short,
 		Args:  args,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				names := canonicalNames(args)
 				configs, err := c.NodeConfigs(ctx, names...)
 				if err != nil {
@@ -84,7 +85,7 @@ func (d *dial) settings(use, short string, args cobra.PositionalArgs, all bool) 
 						return unknownKey(name)
 					}
 				}
-				return d.printConfigs(cmd.OutOrStdout(), slices.DeleteFunc(configs, isAlias), all)
+				return printConfigs(env, cmd.OutOrStdout(), slices.DeleteFunc(configs, isAlias), all)
 			})
 		},
 	}
@@ -119,7 +120,7 @@ func unknownKey(name string) error {
 	return fmt.Errorf("unknown setting %q; duolog config get lists all settings", name)
 }
 
-func (d *dial) setSettings() *cobra.Command {
+func newConfigSet(env *Env) *cobra.Command {
 	var everywhere bool
 	cmd := &cobra.Command{
 		Use:   "set KEY=VALUE…",
@@ -137,14 +138,14 @@ startup are rejected.`,
 			if err != nil {
 				return err
 			}
-			return d.changeSettings(cmd, everywhere, admin.Changes(values, nil))
+			return changeSettings(env, cmd, everywhere, admin.Changes(values, nil))
 		},
 	}
 	cmd.Flags().BoolVar(&everywhere, "all-nodes", false, "set the cluster-wide value; per-node values override it")
 	return cmd
 }
 
-func (d *dial) unsetSettings() *cobra.Command {
+func newConfigUnset(env *Env) *cobra.Command {
 	var everywhere bool
 	cmd := &cobra.Command{
 		Use:               "unset KEY…",
@@ -153,7 +154,7 @@ func (d *dial) unsetSettings() *cobra.Command {
 		Args:              atLeast("a setting name"),
 		ValidArgsFunction: completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.changeSettings(cmd, everywhere, admin.Changes(nil, args))
+			return changeSettings(env, cmd, everywhere, admin.Changes(nil, args))
 		},
 	}
 	cmd.Flags().BoolVar(&everywhere, "all-nodes", false, "remove the cluster-wide value")
@@ -161,12 +162,12 @@ func (d *dial) unsetSettings() *cobra.Command {
 }
 
 // changeSettings applies changes and prints the resulting values.
-func (d *dial) changeSettings(cmd *cobra.Command, everywhere bool, changes []admin.ConfigChange) error {
+func changeSettings(env *Env, cmd *cobra.Command, everywhere bool, changes []admin.ConfigChange) error {
 	var names []string
 	for _, c := range changes {
 		names = append(names, c.Name)
 	}
-	return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+	return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 		if err := c.AlterNode(ctx, everywhere, changes...); err != nil {
 			return err
 		}
@@ -174,7 +175,7 @@ func (d *dial) changeSettings(cmd *cobra.Command, everywhere bool, changes []adm
 		if err != nil {
 			return fmt.Errorf("the settings were changed, but cannot be read back: %w", err)
 		}
-		return d.printConfigs(cmd.OutOrStdout(), configs, true)
+		return printConfigs(env, cmd.OutOrStdout(), configs, true)
 	})
 }
 
@@ -192,7 +193,7 @@ type explanation struct {
 	Given      string   `json:"whenGiven,omitempty"` // how a Kafka-only or RocketMQ-only setting is handled
 }
 
-func (d *dial) explainSetting() *cobra.Command {
+func newConfigExplain(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain KEY",
 		Short: "Describe a setting, its current value and its source",
@@ -211,13 +212,13 @@ have, describe what duolog does instead.`,
 					return unknownKey(args[0])
 				}
 				e := explanation{Name: args[0], Meaning: f.Doc, Given: f.Handling()}
-				return d.print(cmd.OutOrStdout(), e, e.write)
+				return env.print(cmd.OutOrStdout(), e, e.write)
 			}
 			e := explanation{
 				Name: s.Name, Meaning: s.Doc, Allowed: s.Range(), Unit: s.Unit, Default: s.Default(),
 				Holds: s.TakesEffect(), OtherNames: s.OtherNames(),
 			}
-			err := d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			err := env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				configs, err := c.NodeConfigs(ctx, s.Name)
 				if err == nil && len(configs) == 1 {
 					e.Value = configs[0].Value
@@ -229,12 +230,12 @@ have, describe what duolog does instead.`,
 			if err != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "current value unavailable:", err)
 			}
-			return d.print(cmd.OutOrStdout(), e, e.write)
+			return env.print(cmd.OutOrStdout(), e, e.write)
 		},
 	}
 }
 
-func (e explanation) write(w writer) error {
+func (e explanation) write(w io.Writer) error {
 	fmt.Fprintf(w, "%s\n%s\n\n", e.Name, e.Meaning)
 	table := newTable(w)
 	line := func(description, is string) {

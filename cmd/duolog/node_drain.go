@@ -10,11 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
 )
 
-func (d *dial) drainNode() *cobra.Command {
+func newNodeDrain(env *Env) *cobra.Command {
 	var wait time.Duration
 	var cancel bool
 	cmd := &cobra.Command{
@@ -33,7 +34,7 @@ it again to keep waiting. A drained node receives no replicas until the drain is
 				return err
 			}
 			partitions := 0
-			err = d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			err = env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if cancel {
 					partitions, err = c.CancelDrain(ctx, id)
 				} else {
@@ -45,15 +46,17 @@ it again to keep waiting. A drained node receives no replicas until the drain is
 				return aboutNode(id, err)
 			}
 			if cancel {
-				_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s stay on node %d\n", count(partitions, "partition"), id)
+				_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s stay on node %d\n", text.Count(partitions, "partition"),
+					id)
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "moving %s from node %d to other nodes\n", count(partitions, "partition"),
+			fmt.Fprintf(cmd.OutOrStdout(), "moving %s from node %d to other nodes\n",
+				text.Count(partitions, "partition"),
 				id)
 			if wait <= 0 {
 				return nil
 			}
-			return d.awaitDrained(cmd, image.NodeID(id), wait)
+			return awaitDrained(env, cmd, image.NodeID(id), wait)
 		},
 	}
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "keep the replicas that have not left yet, and accept new ones again")
@@ -63,8 +66,8 @@ it again to keep waiting. A drained node receives no replicas until the drain is
 }
 
 // awaitDrained returns nil only when the node can be stopped.
-func (d *dial) awaitDrained(cmd *cobra.Command, id image.NodeID, wait time.Duration) error {
-	err := d.poll(cmd, wait, func(ctx context.Context, c *admin.Client) (waiting string, err error) {
+func awaitDrained(env *Env, cmd *cobra.Command, id image.NodeID, wait time.Duration) error {
+	err := env.poll(cmd, wait, func(ctx context.Context, c *admin.Client) (waiting string, err error) {
 		report, err := c.Placement(ctx, false)
 		if err != nil {
 			return "", err
@@ -91,14 +94,14 @@ const pollInterval = 500 * time.Millisecond
 
 // poll calls check until it returns an empty wait reason, and prints each new reason to standard error. Elections and
 // restarts are normal during a long operation, so retriable errors do not stop it.
-func (d *dial) poll(
+func (env *Env) poll(
 	cmd *cobra.Command, wait time.Duration, check func(context.Context, *admin.Client) (string, error),
 ) error {
 	progress, stop := startActivity(cmd, "waiting for the cluster")
 	defer stop()
 	for until, shown := time.Now().Add(wait), ""; ; {
 		waiting, connected := "", false
-		err := d.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
+		err := env.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
 			connected = true
 			waiting, err = check(ctx, c)
 			return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -12,11 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
 )
 
-func (d *dial) rebalanceNodes() *cobra.Command {
+func newNodeRebalance(env *Env) *cobra.Command {
 	var dryRun, unpin bool
 	var wait time.Duration
 	cmd := &cobra.Command{
@@ -34,7 +36,7 @@ If this command is interrupted, the moves in progress are completed.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var report *placement.Report
-			err := d.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
+			err := env.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
 				if unpin && !dryRun {
 					report, err = c.ChangePlacement(ctx, placement.Request{Operation: placement.Unpin})
 				} else {
@@ -43,12 +45,12 @@ If this command is interrupted, the moves in progress are completed.`,
 				return err
 			})
 			if err == nil && !dryRun {
-				report, err = d.rebalance(cmd, wait)
+				report, err = rebalance(env, cmd, wait)
 			}
 			if err != nil {
 				return fmt.Errorf("rebalance: %w", err)
 			}
-			return d.print(cmd.OutOrStdout(), report, func(w writer) error { return printPlacement(w, report) })
+			return env.print(cmd.OutOrStdout(), report, func(w io.Writer) error { return printPlacement(w, report) })
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the placement and the planned moves, and change nothing")
@@ -59,13 +61,13 @@ If this command is interrupted, the moves in progress are completed.`,
 }
 
 // rebalance starts one move after another, and returns the report of the balanced cluster.
-func (d *dial) rebalance(cmd *cobra.Command, wait time.Duration) (report *placement.Report, err error) {
-	err = d.poll(cmd, wait, func(ctx context.Context, c *admin.Client) (waiting string, err error) {
+func rebalance(env *Env, cmd *cobra.Command, wait time.Duration) (report *placement.Report, err error) {
+	err = env.poll(cmd, wait, func(ctx context.Context, c *admin.Client) (waiting string, err error) {
 		if report, err = c.ChangePlacement(ctx, placement.Request{Operation: placement.Rebalance}); err != nil {
 			return "", err
 		}
 		if left := len(report.Moves) + len(report.SlotMoves); left > 0 {
-			return fmt.Sprintf("%s left; %s", count(left, "move"),
+			return fmt.Sprintf("%s left; %s", text.Count(left, "move"),
 				cmp.Or(report.Paused, "the next one is starting")), nil
 		}
 		return cmp.Or(report.Paused, partitionWork(report)), nil
@@ -79,7 +81,7 @@ func partitionWork(r *placement.Report) string {
 		return summarizeMoves(r.Moving)
 	}
 	if len(r.PartitionMoves) > 0 {
-		return count(len(r.PartitionMoves), "partition move") + " left"
+		return text.Count(len(r.PartitionMoves), "partition move") + " left"
 	}
 	for _, s := range r.Shards {
 		if s.Closing {
@@ -89,7 +91,7 @@ func partitionWork(r *placement.Report) string {
 	return ""
 }
 
-func printPlacement(w writer, r *placement.Report) error {
+func printPlacement(w io.Writer, r *placement.Report) error {
 	nodes := newTable(w, "NODE", "RACK", "REPLICAS", "LEADERS", "SIZE", "DRAINED", "SLOTS", "PARTITIONS")
 	for _, n := range r.Nodes {
 		nodes.row(n.ID, cmp.Or(n.Rack, "-"), n.Replicas, n.Leaders, mebibytes(float64(n.Bytes)), yesNo(n.Drained),
@@ -106,10 +108,10 @@ func printPlacement(w writer, r *placement.Report) error {
 		}
 	}
 	if r.PinnedPartitions > 0 {
-		fmt.Fprintf(w, "pinned: %s\n", count(r.PinnedPartitions, "partition"))
+		fmt.Fprintf(w, "pinned: %s\n", text.Count(r.PinnedPartitions, "partition"))
 	}
 	for _, m := range r.SlotMoves {
-		fmt.Fprintf(w, "%s to move from shard %s to shard %s\n", count(m.Slots, "coordinator slot"), m.From, m.To)
+		fmt.Fprintf(w, "%s to move from shard %s to shard %s\n", text.Count(m.Slots, "coordinator slot"), m.From, m.To)
 	}
 	partitions := slices.Concat(r.Moving, r.PartitionMoves)
 	if len(partitions) > 0 {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"text/tabwriter"
 	"unicode"
@@ -28,7 +29,7 @@ type (
 	preescaped  string
 )
 
-func newTable(w writer, titles ...string) *table {
+func newTable(w io.Writer, titles ...string) *table {
 	out := bufio.NewWriter(w)
 	t := &table{tabwriter.NewWriter(out, 0, 8, 3, ' ', 0), out}
 	if len(titles) > 0 {
@@ -62,7 +63,7 @@ func (t *table) flush() error { return errors.Join(t.columns.Flush(), t.out.Flus
 
 // writeJSON writes value as JSON, on multiple lines if indent is not empty. Terminal control characters are escaped,
 // including those that JSON allows unescaped.
-func writeJSON(w writer, value any, indent string) error {
+func writeJSON(w io.Writer, value any, indent string) error {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetIndent("", indent)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -25,46 +26,47 @@ The balancer also moves partitions by itself.`,
   duolog partition move orders 3 --node 2
   duolog partition moves`,
 	}
-	d := newDial(cmd)
-	for _, sub := range []*cobra.Command{d.listPartitions(), d.movePartitions(), d.cancelMoves(), d.unpinPartitions()} {
-		cmd.AddCommand(d.withCompletion(sub, topicNames))
+	env := newEnv(cmd)
+	for _, sub := range []*cobra.Command{newPartitionList(env), newPartitionMove(env), newPartitionCancel(env),
+		newPartitionUnpin(env)} {
+		cmd.AddCommand(env.withCompletion(sub, topicNames))
 	}
-	cmd.AddCommand(d.listMoves())
+	cmd.AddCommand(newPartitionMoves(env))
 	return cmd
 }
 
-func (d *dial) listPartitions() *cobra.Command {
+func newPartitionList(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list TOPIC",
 		Short:   "List a topic's partitions with their shards and RocketMQ addresses",
 		Example: "  duolog partition list orders",
 		Args:    exactly("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				all, err := c.PartitionPlacements(ctx, args[0])
 				if err != nil {
 					return err
 				}
-				return d.printPlacements(cmd, all)
+				return printPlacements(env, cmd, all)
 			})
 		},
 	}
 }
 
-func (d *dial) listMoves() *cobra.Command {
+func newPartitionMoves(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "moves",
 		Short:   "Show the progress of all partition moves",
 		Example: "  duolog partition moves",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				report, err := c.Placement(ctx, false)
 				if err != nil {
 					return err
 				}
 				moves := append([]placement.PartitionMoveReport{}, report.Moving...)
-				return d.print(cmd.OutOrStdout(), moves, func(w writer) error {
+				return env.print(cmd.OutOrStdout(), moves, func(w io.Writer) error {
 					if len(moves) > 0 {
 						return printPartitionMoves(w, moves)
 					}
@@ -76,7 +78,7 @@ func (d *dial) listMoves() *cobra.Command {
 	}
 }
 
-func (d *dial) movePartitions() *cobra.Command {
+func newPartitionMove(env *Env) *cobra.Command {
 	var to admin.MoveTarget
 	var node int32
 	var wait time.Duration
@@ -95,7 +97,7 @@ shard, which costs RocketMQ clients one more hop.`,
   duolog partition move orders 4 5 --shard broker-1 --wait 0`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return fmt.Errorf("%w: %s takes a topic name and partition numbers", errUsage, cmd.CommandPath())
+				return fmt.Errorf("%w: %s takes a topic name and partition numbers", admin.ErrUsage, cmd.CommandPath())
 			}
 			partitions, err := partitionNumbers(args[1:])
 			if err != nil {
@@ -105,20 +107,20 @@ shard, which costs RocketMQ clients one more hop.`,
 				to.Node = &node
 			}
 			if (to.Shard == "") == (to.Node == nil) {
-				return fmt.Errorf("%w: give either --shard or --node", errUsage)
+				return fmt.Errorf("%w: give either --shard or --node", admin.ErrUsage)
 			}
 			var placed []admin.PartitionPlacement
-			err = d.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
+			err = env.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
 				placed, err = c.MovePartitions(ctx, args[0], partitions, to)
 				return err
 			})
 			if err == nil && wait > 0 {
-				placed, err = d.awaitMoves(cmd, placed, wait)
+				placed, err = awaitMoves(env, cmd, placed, wait)
 			}
 			if err != nil {
 				return err
 			}
-			return d.printPlacements(cmd, placed)
+			return printPlacements(env, cmd, placed)
 		},
 	}
 	cmd.Flags().StringVar(&to.Shard, "shard", "", "the `name` of the target shard")
@@ -131,14 +133,14 @@ shard, which costs RocketMQ clients one more hop.`,
 }
 
 // awaitMoves returns the placement of partitions after their moves, or an error if one has not reached its target.
-func (d *dial) awaitMoves(
-	cmd *cobra.Command, started []admin.PartitionPlacement, wait time.Duration,
+func awaitMoves(
+	env *Env, cmd *cobra.Command, started []admin.PartitionPlacement, wait time.Duration,
 ) (placed []admin.PartitionPlacement, err error) {
 	var partitions []int32
 	for _, p := range started {
 		partitions = append(partitions, p.Partition)
 	}
-	err = d.poll(cmd, wait, func(ctx context.Context, c *admin.Client) (_ string, err error) {
+	err = env.poll(cmd, wait, func(ctx context.Context, c *admin.Client) (_ string, err error) {
 		if placed, err = c.PartitionPlacements(ctx, started[0].Topic, partitions...); err != nil {
 			return "", err
 		}
@@ -156,7 +158,7 @@ func (d *dial) awaitMoves(
 	return placed, err
 }
 
-func (d *dial) cancelMoves() *cobra.Command {
+func newPartitionCancel(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "cancel TOPIC [PARTITION…]",
 		Short: "Cancel the moves of some or all of a topic's partitions",
@@ -165,35 +167,35 @@ func (d *dial) cancelMoves() *cobra.Command {
 Cancelling a move of the balancer pins the partition, so that the move does not start again.`,
 		Example: "  duolog partition cancel orders 3",
 		Args:    atLeast("a topic name"),
-		RunE:    d.changePartitions((*admin.Client).CancelMoves),
+		RunE:    changePartitions(env, (*admin.Client).CancelMoves),
 	}
 }
 
-func (d *dial) unpinPartitions() *cobra.Command {
+func newPartitionUnpin(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "unpin TOPIC [PARTITION…]",
 		Short:   "Let the balancer move some or all of a topic's partitions again",
 		Example: "  duolog partition unpin orders 3",
 		Args:    atLeast("a topic name"),
-		RunE:    d.changePartitions((*admin.Client).UnpinPartitions),
+		RunE:    changePartitions(env, (*admin.Client).UnpinPartitions),
 	}
 }
 
 // changePartitions runs a command whose arguments are a topic and any number of its partitions.
-func (d *dial) changePartitions(
-	change func(*admin.Client, context.Context, string, ...int32) ([]admin.PartitionPlacement, error),
+func changePartitions(
+	env *Env, change func(*admin.Client, context.Context, string, ...int32) ([]admin.PartitionPlacement, error),
 ) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		partitions, err := partitionNumbers(args[1:])
 		if err != nil {
 			return err
 		}
-		return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+		return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 			placed, err := change(c, ctx, args[0], partitions...)
 			if err != nil {
 				return err
 			}
-			return d.printPlacements(cmd, placed)
+			return printPlacements(env, cmd, placed)
 		})
 	}
 }
@@ -204,7 +206,7 @@ func partitionNumbers(args []string) (partitions []int32, err error) {
 		for word := range strings.SplitSeq(arg, ",") {
 			n, err := strconv.ParseUint(strings.TrimSpace(word), 10, 31)
 			if err != nil {
-				return nil, fmt.Errorf("%w: %.40q is not a partition number", errUsage, word)
+				return nil, fmt.Errorf("%w: %.40q is not a partition number", admin.ErrUsage, word)
 			}
 			partitions = append(partitions, int32(n))
 		}
@@ -212,8 +214,8 @@ func partitionNumbers(args []string) (partitions []int32, err error) {
 	return partitions, nil
 }
 
-func (d *dial) printPlacements(cmd *cobra.Command, all []admin.PartitionPlacement) error {
-	return d.print(cmd.OutOrStdout(), all, func(w writer) error {
+func printPlacements(env *Env, cmd *cobra.Command, all []admin.PartitionPlacement) error {
+	return env.print(cmd.OutOrStdout(), all, func(w io.Writer) error {
 		t := newTable(w, "PARTITION", "SHARD", "QUEUE ID", "NODES", "PINNED", "ROCKETMQ BROKER", "MOVE")
 		for _, p := range all {
 			move := "-"
@@ -227,7 +229,7 @@ func (d *dial) printPlacements(cmd *cobra.Command, all []admin.PartitionPlacemen
 	})
 }
 
-func printPartitionMoves(w writer, moves []placement.PartitionMoveReport) error {
+func printPartitionMoves(w io.Writer, moves []placement.PartitionMoveReport) error {
 	t := newTable(w, "TOPIC", "PARTITION", "FROM", "TO", "REASON", "SIZE", "STATE")
 	for _, m := range moves {
 		t.row(m.Topic, m.Partition, m.From, m.To, m.Reason, size(m.Bytes), moveProgress(m.Progress))

@@ -12,8 +12,7 @@ import (
 )
 
 // askForPassword reads the password of --login from the terminal, if there is one and no option gives the password.
-func (s *securityFlags) askForPassword(stdin io.Reader, prompt writer) error {
-	o := s.options
+func (o connectionOptions) askForPassword(stdin io.Reader, prompt io.Writer) error {
 	terminal, ok := stdin.(*os.File)
 	if !ok || o["login"] == "" || o[passwordOption]+o["login-password-file"] != "" ||
 		!term.IsTerminal(int(terminal.Fd())) {

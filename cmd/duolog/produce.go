@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -125,21 +126,22 @@ func (p *produceFlags) check(cmd *cobra.Command, messages []string) (err error) 
 	codec, known := message.CodecNamed(p.compression)
 	switch {
 	case !admin.IsPartitioner(p.partitioner):
-		return fmt.Errorf("%w: invalid --partitioner %q; use murmur2, crc32 or fnv1a", errUsage, p.partitioner)
+		return fmt.Errorf("%w: invalid --partitioner %q; use murmur2, crc32 or fnv1a", admin.ErrUsage, p.partitioner)
 	case p.delay < 0:
-		return fmt.Errorf("%w: --delay is %v, must not be negative", errUsage, p.delay)
+		return fmt.Errorf("%w: --delay is %v, must not be negative", admin.ErrUsage, p.delay)
 	case !known && p.compression != "none":
-		return fmt.Errorf("%w: invalid --compression %q; use none, gzip, snappy, lz4 or zstd", errUsage, p.compression)
+		return fmt.Errorf("%w: invalid --compression %q; use none, gzip, snappy, lz4 or zstd", admin.ErrUsage,
+			p.compression)
 	case p.input != "lines" && p.input != "json":
-		return fmt.Errorf("%w: invalid --input %q; use lines or json", errUsage, p.input)
+		return fmt.Errorf("%w: invalid --input %q; use lines or json", admin.ErrUsage, p.input)
 	case len(messages) > 0 && (p.input == "json" || len(p.files) > 0 || p.isOneTombstone()):
 		return fmt.Errorf("%w: MESSAGE arguments cannot be combined with --input json, --file, or --tombstone and "+
-			"--key", errUsage)
+			"--key", admin.ErrUsage)
 	}
 	for flag, others := range produceConflicts {
 		for _, other := range others {
 			if cmd.Flags().Changed(flag) && cmd.Flags().Changed(other) && (flag != "input" || p.input == "json") {
-				return fmt.Errorf("%w: --%s cannot be combined with --%s", errUsage, flag, other)
+				return fmt.Errorf("%w: --%s cannot be combined with --%s", admin.ErrUsage, flag, other)
 			}
 		}
 	}
@@ -181,7 +183,7 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string, messages []string) 
 	defer context.AfterFunc(cmd.Context(), func() { time.AfterFunc(interruptGrace, abandon) })()
 
 	source := p.source(cmd.InOrStdin(), cmd.ErrOrStderr(), messages)
-	stdin, _ := cmd.InOrStdin().(writer)
+	stdin, _ := cmd.InOrStdin().(io.Writer)
 	bulk := source.stream && !isTerminal(stdin)
 	o := admin.WriterOptions{Partitioner: p.partitioner, Partition: p.queue, Broker: p.broker, Codec: p.codec}
 	out := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
@@ -217,7 +219,7 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string, messages []string) 
 		fmt.Fprintln(cmd.ErrOrStderr(), describeWritten(written, time.Since(began)))
 	}
 	if err := out.Flush(); err != nil && !isBrokenPipe(err) {
-		return fmt.Errorf("%w (%s stored)", err, count(written.Messages, "message"))
+		return fmt.Errorf("%w (%s stored)", err, text.Count(written.Messages, "message"))
 	}
 	return nil
 }
@@ -240,13 +242,13 @@ func (p *produceFlags) writeLocations(out *bufio.Writer, locations []admin.Sent)
 }
 
 func describeWritten(w admin.Written, elapsed time.Duration) string {
-	return fmt.Sprintf("stored %s (%s bytes) in %.1f s, %s per second", count(w.Messages, "message"),
+	return fmt.Sprintf("stored %s (%s bytes) in %.1f s, %s per second", text.Count(w.Messages, "message"),
 		text.Number(w.Bytes), elapsed.Seconds(), text.Number(int(float64(w.Messages)/max(elapsed.Seconds(), 1e-3))))
 }
 
 // produceError tells the user where to resume. unit names a position in the input, such as "line".
 func produceError(unit string, w admin.Written, sendErr, inputErr error) error {
-	stored := count(w.Messages, "message") + " stored"
+	stored := text.Count(w.Messages, "message") + " stored"
 	if sendErr != nil {
 		sendErr = fmt.Errorf("%s %d: %w", unit, w.Failed, sendErr)
 	}

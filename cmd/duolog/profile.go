@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/text"
 )
@@ -27,8 +29,8 @@ profile. A flag overrides its environment variable, such as DUOLOG_BOOTSTRAP or 
 profile. Profiles are stored in duolog/profiles.yaml in the user's configuration directory.`,
 		Example: "  duolog profile set local -b 127.0.0.1:19092\n  duolog profile use local",
 	}
-	d := &dial{}
-	cmd.PersistentFlags().StringVarP(&d.output, "output", "o", "text", "text or json")
+	out := &Printer{}
+	out.addOutputFlag(cmd.PersistentFlags())
 	set := &cobra.Command{
 		Use: "set NAME", Short: "Create a profile or change its options", Args: exactly("a profile name"),
 		Long: `Create a profile or change its options. An empty value removes an option. The first profile becomes the
@@ -44,17 +46,17 @@ standard input and stored in the profile, which only you can read.`,
 	set.Flags().Bool("use", false, "also make it the current profile")
 	addSecurityOptions(set.Flags())
 	cmd.AddCommand(
-		d.withProfiles(set, setProfile),
-		d.withProfiles(&cobra.Command{Use: "list", Short: "List all profiles", Args: cobra.NoArgs}, listProfiles),
-		d.withProfiles(&cobra.Command{
+		withProfiles(out, set, setProfile),
+		withProfiles(out, &cobra.Command{Use: "list", Short: "List all profiles", Args: cobra.NoArgs}, listProfiles),
+		withProfiles(out, &cobra.Command{
 			Use: "describe [NAME]", Short: "Show a profile, by default the one in use, without its password",
 			Example: "  duolog profile describe prod", Args: cobra.MaximumNArgs(1),
 		}, describeProfile),
-		d.withProfiles(&cobra.Command{
+		withProfiles(out, &cobra.Command{
 			Use: "use NAME", Short: `Make a profile the current one; "none" selects no profile`,
 			Example: "  duolog profile use prod", Args: exactly("a profile name"),
 		}, useProfile),
-		d.withProfiles(&cobra.Command{
+		withProfiles(out, &cobra.Command{
 			Use: "delete NAME", Short: "Delete a profile", Example: "  duolog profile delete prod",
 			Args: exactly("a profile name"),
 		}, deleteProfile),
@@ -63,8 +65,8 @@ standard input and stored in the profile, which only you can read.`,
 }
 
 // withProfiles completes cmd as a command that runs do on the profile file and prints the result.
-func (d *dial) withProfiles(
-	cmd *cobra.Command, do func(cmd *cobra.Command, f *profileFile, name string) (result, error),
+func withProfiles(
+	out *Printer, cmd *cobra.Command, do func(cmd *cobra.Command, f *profileFile, name string) (result, error),
 ) *cobra.Command {
 	cmd.ValidArgsFunction = func(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
 		if f, err := readProfiles(); err == nil {
@@ -81,7 +83,7 @@ func (d *dial) withProfiles(
 		if err != nil {
 			return err
 		}
-		return d.print(cmd.OutOrStdout(), r.value, r.text)
+		return out.print(cmd.OutOrStdout(), r.value, r.text)
 	}
 	return cmd
 }
@@ -91,7 +93,7 @@ var profileName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@-]{0,63}$`)
 func setProfile(cmd *cobra.Command, f *profileFile, name string) (result, error) {
 	if !profileName.MatchString(name) || name == noProfile {
 		return result{}, fmt.Errorf(`%w: invalid profile name %q; use up to 64 letters, digits and "._@-", but not %q`,
-			errUsage, name, noProfile)
+			admin.ErrUsage, name, noProfile)
 	}
 	changes := optionsInFlags(cmd.Flags())
 	if file := changes["login-password-file"]; file == "-" || isStream(file) { // it cannot be read again later
@@ -108,7 +110,7 @@ func setProfile(cmd *cobra.Command, f *profileFile, name string) (result, error)
 				changes[option], err = filepath.Abs(file)
 			}
 			if err != nil {
-				return result{}, fmt.Errorf("%w: --%s: %w", errUsage, option, err)
+				return result{}, fmt.Errorf("%w: --%s: %w", admin.ErrUsage, option, err)
 			}
 		}
 	}
@@ -174,7 +176,7 @@ func listProfiles(_ *cobra.Command, f *profileFile, _ string) (result, error) {
 	for _, name := range slices.Sorted(maps.Keys(f.Profiles)) {
 		all = append(all, f.show(name))
 	}
-	return result{all, func(w writer) error {
+	return result{all, func(w io.Writer) error {
 		table := newTable(w, "PROFILE", "CURRENT", "BOOTSTRAP", "LOGIN")
 		for _, p := range all {
 			table.row(p.Name, yesNo(p.Current), orDash(p.Options["bootstrap"]), orDash(p.Options["login"]))
@@ -190,7 +192,7 @@ func describeProfile(_ *cobra.Command, f *profileFile, name string) (result, err
 	}
 	_, err := f.get(name)
 	shown := f.show(name)
-	return result{shown, func(w writer) error {
+	return result{shown, func(w io.Writer) error {
 		fmt.Fprintf(w, "%s   in %s\n", text.Name(name), text.Escape(f.path))
 		table := newTable(w, "OPTION", "VALUE")
 		for _, option := range slices.Sorted(maps.Keys(shown.Options)) {

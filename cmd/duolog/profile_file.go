@@ -93,7 +93,7 @@ func (f *profileFile) get(name string) (connectionOptions, error) {
 		if len(f.Profiles) > 0 {
 			known = "available profiles: " + strings.Join(slices.Sorted(maps.Keys(f.Profiles)), ", ")
 		}
-		return nil, &rewordedError{fmt.Sprintf("profile %q does not exist; %s", name, known), admin.ErrNotFound}
+		return nil, reword(fmt.Sprintf("profile %q does not exist; %s", name, known), admin.ErrNotFound)
 	}
 	for option := range o {
 		if !slices.Contains(optionNames, option) {

@@ -103,7 +103,7 @@ func TestOptionPrecedence(t *testing.T) {
 			if name, value, ok := strings.Cut(test.environment, "="); ok {
 				t.Setenv(ownPrefix+name, value)
 			}
-			d, flags := &dial{}, pflag.NewFlagSet("", pflag.ContinueOnError)
+			d, flags := &Env{}, pflag.NewFlagSet("", pflag.ContinueOnError)
 			d.addFlags(flags)
 			must.OK(t, flags.Parse(strings.Fields(test.flags)))
 			must.OK(t, resolveConnection(t.Context(), flags))

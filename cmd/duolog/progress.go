@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"sync"
 	"time"
@@ -18,7 +19,7 @@ const (
 // progressLine is a status line that is redrawn in place on a terminal. On any other writer it prints nothing, so that
 // logs and pipes stay clean.
 type progressLine struct {
-	out    writer
+	out    io.Writer
 	status func(elapsed time.Duration) string
 	began  time.Time
 
@@ -29,7 +30,7 @@ type progressLine struct {
 }
 
 // startProgress shows the result of status on out until stop is called. status runs on another goroutine.
-func startProgress(out writer, status func(elapsed time.Duration) string) *progressLine {
+func startProgress(out io.Writer, status func(elapsed time.Duration) string) *progressLine {
 	p := &progressLine{out: out, status: status, began: time.Now()}
 	if isTerminal(out) {
 		p.mu.Lock()
@@ -73,7 +74,7 @@ func (p *progressLine) erase() {
 }
 
 // above returns a writer for other output to w, which appears above the progress line.
-func (p *progressLine) above(w writer) writer {
+func (p *progressLine) above(w io.Writer) io.Writer {
 	if !isTerminal(w) {
 		return w
 	}
@@ -82,7 +83,7 @@ func (p *progressLine) above(w writer) writer {
 
 type aboveProgress struct {
 	line *progressLine
-	out  writer
+	out  io.Writer
 }
 
 func (a *aboveProgress) Write(b []byte) (int, error) {
@@ -96,7 +97,7 @@ func (a *aboveProgress) Write(b []byte) (int, error) {
 }
 
 // isTerminal reports whether w is a character device, other than a terminal that cannot move its cursor.
-func isTerminal(w writer) bool {
+func isTerminal(w io.Writer) bool {
 	f, ok := w.(interface{ Stat() (os.FileInfo, error) })
 	if !ok || os.Getenv("TERM") == "dumb" {
 		return false

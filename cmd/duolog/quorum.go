@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -19,17 +20,17 @@ func newQuorum() *cobra.Command {
 		Use:   "quorum",
 		Short: "Show the metadata quorum and change its voters",
 	}
-	d := newDial(cmd)
+	env := newEnv(cmd)
 	add := &cobra.Command{Use: "add NODE", Short: "Promote an observer to voter", Example: "  duolog quorum add 4"}
 	remove := &cobra.Command{
 		Use: "remove NODE", Short: "Demote a voter to observer", Example: "  duolog quorum remove 1",
 	}
-	cmd.AddCommand(d.quorumStatus(),
-		d.withNode(add, "becomes a voter of the metadata quorum once it has caught up",
+	cmd.AddCommand(newQuorumStatus(env),
+		withNode(env, add, "becomes a voter of the metadata quorum once it has caught up",
 			func(ctx context.Context, c *admin.Client, id int32) error {
 				return c.SetVoter(ctx, id, true)
 			}),
-		d.withNode(remove, "is an observer of the metadata quorum",
+		withNode(env, remove, "is an observer of the metadata quorum",
 			func(ctx context.Context, c *admin.Client, id int32) error {
 				if err := c.SetVoter(ctx, id, false); err != nil {
 					return err
@@ -51,18 +52,18 @@ func awaitDemotion(ctx context.Context, c *admin.Client, id int32) error {
 		ctx.Err())
 }
 
-func (d *dial) quorumStatus() *cobra.Command {
+func newQuorumStatus(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the leader, voters and observers with their replication lag",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				q, err := c.Quorum(ctx)
 				if err != nil && len(q.Voters) == 0 {
 					return fmt.Errorf("describing the metadata quorum: %w", err)
 				}
-				printing := d.print(cmd.OutOrStdout(), q, func(w writer) error { return printQuorum(w, &q) })
+				printing := env.print(cmd.OutOrStdout(), q, func(w io.Writer) error { return printQuorum(w, &q) })
 				if err != nil {
 					err = fmt.Errorf("the metadata quorum has no leader: start %s", nodeNames(inactiveVoters(&q), "or"))
 				}
@@ -95,7 +96,7 @@ func nodeNames(nodes []int32, conjunction string) string {
 		nodes[last])
 }
 
-func printQuorum(w writer, q *admin.Quorum) error {
+func printQuorum(w io.Writer, q *admin.Quorum) error {
 	if q.Leader < 0 {
 		fmt.Fprintln(w, "no leader")
 	} else {

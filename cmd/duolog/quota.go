@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -27,8 +28,8 @@ controller_mutation_rate, and connection_creation_rate for addresses.`,
 		Example: `  duolog quota set user:billing producer_byte_rate=1048576
   duolog quota list`,
 	}
-	d := newDial(cmd)
-	cmd.AddCommand(d.setQuota(), d.listQuotas(), d.removeQuota())
+	env := newEnv(cmd)
+	cmd.AddCommand(newQuotaSet(env), newQuotaList(env), newQuotaRemove(env))
 	return cmd
 }
 
@@ -38,8 +39,9 @@ func parseEntity(spec string) (map[string]string, error) {
 	for part := range strings.SplitSeq(spec, ",") {
 		kind, name, named := strings.Cut(part, ":")
 		if !named || name == "" || !slices.Contains([]string{"user", "client-id", "ip"}, kind) {
-			return nil, fmt.Errorf("%w: invalid quota entity %q; use user:NAME, client-id:NAME or ip:ADDRESS", errUsage,
-				part)
+			return nil,
+				fmt.Errorf("%w: invalid quota entity %q; use user:NAME, client-id:NAME or ip:ADDRESS", admin.ErrUsage,
+					part)
 		}
 		if name == "*" {
 			name = ""
@@ -58,7 +60,7 @@ func entityName(entity map[string]string) string {
 	return strings.Join(parts, ",")
 }
 
-func (d *dial) setQuota() *cobra.Command {
+func newQuotaSet(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set ENTITY LIMIT=NUMBER...",
 		Short: "Set an entity's quota",
@@ -77,33 +79,33 @@ func (d *dial) setQuota() *cobra.Command {
 					number = plain
 				}
 				if q.Limits[name], err = strconv.ParseFloat(number, 64); err != nil {
-					return fmt.Errorf("%w: %q is not of the form LIMIT=NUMBER", errUsage, arg)
+					return fmt.Errorf("%w: %q is not of the form LIMIT=NUMBER", admin.ErrUsage, arg)
 				}
 			}
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.SetQuota(ctx, q); err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), q, "set quota of %s: %s", text.Escape(args[0]),
+				return env.printf(cmd.OutOrStdout(), q, "set quota of %s: %s", text.Escape(args[0]),
 					strings.Join(args[1:], " "))
 			})
 		},
 	}
 }
 
-func (d *dial) listQuotas() *cobra.Command {
+func newQuotaList(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "List all quotas",
 		Example: "  duolog quota list",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				quotas, err := c.Quotas(ctx)
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), quotas, func(w writer) error {
+				return env.print(cmd.OutOrStdout(), quotas, func(w io.Writer) error {
 					table := newTable(w, "ENTITY", "LIMIT", "VALUE")
 					for _, q := range quotas {
 						for _, name := range slices.Sorted(maps.Keys(q.Limits)) {
@@ -117,7 +119,7 @@ func (d *dial) listQuotas() *cobra.Command {
 	}
 }
 
-func (d *dial) removeQuota() *cobra.Command {
+func newQuotaRemove(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove ENTITY [LIMIT...]",
 		Short:   "Remove some or all of an entity's limits",
@@ -128,7 +130,7 @@ func (d *dial) removeQuota() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				gone := args[1:]
 				if len(gone) == 0 {
 					quotas, err := c.Quotas(ctx)
@@ -147,7 +149,7 @@ func (d *dial) removeQuota() *cobra.Command {
 				if err := c.SetQuota(ctx, admin.Quota{Entity: entity}, gone...); err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]any{"removed": gone}, "removed quota of %s: %s",
+				return env.printf(cmd.OutOrStdout(), map[string]any{"removed": gone}, "removed quota of %s: %s",
 					text.Escape(args[0]), strings.Join(gone, " "))
 			})
 		},

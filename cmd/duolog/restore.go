@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"path"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/shell"
@@ -24,7 +26,7 @@ import (
 
 // restore creates a data directory from a backup.
 type restore struct {
-	dial
+	Printer
 	fs        vfs.Disk
 	dataDir   string
 	extraDirs []string
@@ -85,7 +87,7 @@ original's objects, and deletes none of them unless remote.log.sole.history says
 		Args: exactly("a backup"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if r.node < 0 {
-				return fmt.Errorf("%w: --node-id is %d, must not be negative", errUsage, r.node)
+				return fmt.Errorf("%w: --node-id is %d, must not be negative", admin.ErrUsage, r.node)
 			}
 			defer r.place.close()
 			return r.run(cmd, args[0])
@@ -101,7 +103,7 @@ original's objects, and deletes none of them unless remote.log.sole.history says
 	cmd.Flags().BoolVar(&r.list, "list", false, "list the backups instead of restoring one")
 	r.tiered.addFlags(cmd, backups.CheckAuto)
 	r.place.addReadFlags(cmd)
-	cmd.Flags().StringVarP(&r.output, "output", "o", "text", "text or json")
+	r.addOutputFlag(cmd.Flags())
 	return cmd
 }
 
@@ -158,12 +160,12 @@ func (r *restore) describe(done *restoreResult) string {
 	return summary
 }
 
-func (r *restore) printList(ctx context.Context, w writer, all []backups.Backup) error {
+func (r *restore) printList(ctx context.Context, w io.Writer, all []backups.Backup) error {
 	rows, err := r.place.describe(ctx, all)
 	if err != nil {
 		return err
 	}
-	return r.print(w, rows, func(w writer) error {
+	return r.print(w, rows, func(w io.Writer) error {
 		table := newTable(w, "BACKUP", "TIME", "CLUSTER", "SIZE", "ORIGIN")
 		for _, row := range rows {
 			at := row.Time.Local().Format(time.DateTime)

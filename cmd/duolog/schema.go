@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 
@@ -24,22 +25,11 @@ func newSchema() *cobra.Command {
 A subject is a sequence of schema versions. Serializers use the subjects TOPIC-key and TOPIC-value.`,
 		Example: "  duolog schema register orders-value order.avsc\n  duolog schema list",
 	}
-	d := newDial(cmd)
-	cmd.AddCommand(d.listSchemas(), d.getSchema(), d.registerSchema(), d.checkSchema(), d.diffSchemas(),
-		d.schemaTemplate(), d.deleteSchema(), d.configureSchemas(), d.importSchemas(), d.exportSchemas())
+	env := newEnv(cmd)
+	cmd.AddCommand(newSchemaList(env), newSchemaGet(env), newSchemaRegister(env), newSchemaCheck(env),
+		newSchemaDiff(env),
+		newSchemaTemplate(env), newSchemaDelete(env), newSchemaConfig(env), newSchemaImport(env), newSchemaExport(env))
 	return cmd
-}
-
-// callRegistry runs a command on the cluster's schema registry.
-func (d *dial) callRegistry(cmd *cobra.Command, do func(context.Context, *admin.Registry) error) error {
-	return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
-		r, err := c.Registry()
-		if err != nil {
-			return err
-		}
-		defer r.Close()
-		return do(ctx, r)
-	})
 }
 
 // latestVersion is the registry's number for the newest version.
@@ -52,12 +42,12 @@ func versionArgument(args []string, i int) (int, error) {
 	}
 	n, err := strconv.ParseInt(args[i], 10, 32)
 	if err != nil || n < 1 {
-		return 0, fmt.Errorf("%w: the version is %q, but must be a positive number or latest", errUsage, args[i])
+		return 0, fmt.Errorf("%w: the version is %q, but must be a positive number or latest", admin.ErrUsage, args[i])
 	}
 	return int(n), nil
 }
 
-func (d *dial) listSchemas() *cobra.Command {
+func newSchemaList(env *Env) *cobra.Command {
 	type row struct {
 		Subject string `json:"subject"`
 		Version int    `json:"version"`
@@ -70,7 +60,7 @@ func (d *dial) listSchemas() *cobra.Command {
 		Example: "  duolog schema list\n  duolog schema list orders-value",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
+			return env.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
 				filter := []sr.Param{sr.LatestOnly, sr.SubjectPrefix(":*:")} // all contexts
 				if len(args) > 0 {
 					if _, err := r.SubjectVersions(ctx, args[0]); err != nil {
@@ -88,7 +78,7 @@ func (d *dial) listSchemas() *cobra.Command {
 						rows = append(rows, row{s.Subject, s.Version, s.ID, s.Type.String()})
 					}
 				}
-				return d.print(cmd.OutOrStdout(), rows, func(w writer) error {
+				return env.print(cmd.OutOrStdout(), rows, func(w io.Writer) error {
 					table := newTable(w, "SUBJECT", "VERSION", "ID", "TYPE")
 					for _, s := range rows {
 						table.row(s.Subject, s.Version, s.ID, s.Type)
@@ -100,7 +90,7 @@ func (d *dial) listSchemas() *cobra.Command {
 	}
 }
 
-func (d *dial) getSchema() *cobra.Command {
+func newSchemaGet(env *Env) *cobra.Command {
 	var id int
 	cmd := &cobra.Command{
 		Use:     "get [SUBJECT [VERSION]]",
@@ -113,9 +103,9 @@ func (d *dial) getSchema() *cobra.Command {
 				return err
 			}
 			if (id != 0) == (len(args) > 0) {
-				return fmt.Errorf("%w: give either a subject or --id", errUsage)
+				return fmt.Errorf("%w: give either a subject or --id", admin.ErrUsage)
 			}
-			return d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) (err error) {
+			return env.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) (err error) {
 				s := sr.SubjectSchema{ID: id}
 				if id != 0 {
 					s.Schema, err = r.SchemaByID(ctx, id)
@@ -125,7 +115,8 @@ func (d *dial) getSchema() *cobra.Command {
 				if err != nil {
 					return admin.RegistryError(err)
 				}
-				return d.print(cmd.OutOrStdout(), s, func(w writer) error { return printLines(w, schemaLines(s.Schema)) })
+				return env.print(cmd.OutOrStdout(), s,
+					func(w io.Writer) error { return printLines(w, schemaLines(s.Schema)) })
 			})
 		},
 	}
@@ -133,7 +124,7 @@ func (d *dial) getSchema() *cobra.Command {
 	return cmd
 }
 
-func (d *dial) deleteSchema() *cobra.Command {
+func newSchemaDelete(env *Env) *cobra.Command {
 	var permanent bool
 	cmd := &cobra.Command{
 		Use:   "delete SUBJECT [VERSION]",
@@ -148,7 +139,7 @@ command with --permanent to remove them; records that carry those ids can then n
 				return err
 			}
 			how := sr.DeleteHow(permanent)
-			return d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) (err error) {
+			return env.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) (err error) {
 				versions := []int{version}
 				if len(args) == 1 {
 					versions, err = r.DeleteSubject(ctx, args[0], how)
@@ -158,7 +149,7 @@ command with --permanent to remove them; records that carry those ids can then n
 				if err != nil {
 					return deletionError(err)
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]any{"subject": args[0], "versions": versions},
+				return env.printf(cmd.OutOrStdout(), map[string]any{"subject": args[0], "versions": versions},
 					"deleted %s of %s: %v", text.Count(len(versions), "version"), text.Escape(args[0]), versions)
 			})
 		},
@@ -172,9 +163,9 @@ func deletionError(err error) error {
 	cause := admin.RegistryError(err)
 	switch registryCode(err) {
 	case sr.ErrSubjectSoftDeleted.Code, sr.ErrSchemaVersionSoftDeleted.Code:
-		return &rewordedError{"already deleted; add --permanent to remove it", cause}
+		return reword("already deleted; add --permanent to remove it", cause)
 	case sr.ErrSubjectNotSoftDeleted.Code, sr.ErrSchemaVersionNotSoftDeleted.Code:
-		return &rewordedError{"not deleted yet; run the command without --permanent first", cause}
+		return reword("not deleted yet; run the command without --permanent first", cause)
 	}
 	return cause
 }
@@ -187,7 +178,7 @@ func registryCode(err error) int {
 	return 0
 }
 
-func (d *dial) configureSchemas() *cobra.Command {
+func newSchemaConfig(env *Env) *cobra.Command {
 	var level string
 	cmd := &cobra.Command{
 		Use:     "config [SUBJECT]",
@@ -196,7 +187,7 @@ func (d *dial) configureSchemas() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			subject := strings.Join(args, "")
-			return d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
+			return env.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
 				if level != "" {
 					if err := r.SetCompatibilityLevel(ctx, subject, level); err != nil {
 						return err
@@ -206,7 +197,7 @@ func (d *dial) configureSchemas() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]string{"subject": subject, "compatibility": level},
+				return env.printf(cmd.OutOrStdout(), map[string]string{"subject": subject, "compatibility": level},
 					"the compatibility level of %s is %s", text.Escape(cmp.Or(subject, "the registry")), level)
 			})
 		},

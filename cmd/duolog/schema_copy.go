@@ -53,7 +53,7 @@ func registryAt(cmd *cobra.Command, urls string) (r *mirrorapi.Registry, err err
 	for _, address := range splitURLs(urls) {
 		plain, credentials, err := schemasync.ParseURL(address)
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", errUsage, err)
+			return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 		}
 		if credentials != nil {
 			r.User = cmp.Or(r.User, credentials.Username())
@@ -78,12 +78,12 @@ func registryAt(cmd *cobra.Command, urls string) (r *mirrorapi.Registry, err err
 			err = fmt.Errorf("%s is not a PEM file", o[option])
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w: --%s-%s: %w", errUsage, registryFlag, option, err)
+			return nil, fmt.Errorf("%w: --%s-%s: %w", admin.ErrUsage, registryFlag, option, err)
 		}
 		*to = content
 	}
 	if r.User == "" && r.Password != "" || r.User != "" && r.Token != "" {
-		return nil, fmt.Errorf("%w: give the registry either a user and a password, or a token", errUsage)
+		return nil, fmt.Errorf("%w: give the registry either a user and a password, or a token", admin.ErrUsage)
 	}
 	return r, nil
 }
@@ -112,13 +112,13 @@ func mirrorRegistryOf(cmd *cobra.Command) (*mirrorapi.Registry, error) {
 		return registryAt(cmd, f.Value.String())
 	}
 	if len(registryOptions(cmd)) > 0 {
-		return nil, fmt.Errorf("%w: name the schema registry with --%s", errUsage, registryFlag)
+		return nil, fmt.Errorf("%w: name the schema registry with --%s", admin.ErrUsage, registryFlag)
 	}
 	return nil, nil
 }
 
 // printMirrorRegistry prints nothing for a mirror without a registry.
-func printMirrorRegistry(w writer, r *mirrorapi.RegistryStatus) {
+func printMirrorRegistry(w io.Writer, r *mirrorapi.RegistryStatus) {
 	if r == nil {
 		return
 	}
@@ -126,8 +126,9 @@ func printMirrorRegistry(w writer, r *mirrorapi.RegistryStatus) {
 	if r.Writable {
 		state = "writable here"
 	}
-	printLabeled(w, "schemas", []string{fmt.Sprintf("%s of %s at %s, %d not copied; %s", count(r.Versions, "version"),
-		count(r.Subjects, "subject"), strings.Join(r.URLs, ","), r.Differences, state)})
+	printLabeled(w, "schemas",
+		[]string{fmt.Sprintf("%s of %s at %s, %d not copied; %s", text.Count(r.Versions, "version"),
+			text.Count(r.Subjects, "subject"), strings.Join(r.URLs, ","), r.Differences, state)})
 	if r.Error != "" {
 		printLabeled(w, "schemas", []string{r.Error})
 	}
@@ -142,14 +143,14 @@ func otherRegistry(cmd *cobra.Command, urls string) (*schemasync.Client, *http.T
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: schemasync.ParallelReads}
 	if transport.TLSClientConfig, err = registryOptions(cmd).tlsConfig(); err != nil {
-		return nil, nil, fmt.Errorf("%w: the other registry: %w", errUsage, err)
+		return nil, nil, fmt.Errorf("%w: the other registry: %w", admin.ErrUsage, err)
 	}
 	client := &schemasync.Client{URLs: r.URLs, Transport: transport, User: r.User, Password: r.Password, Token: r.Token}
 	return client, transport, nil
 }
 
-func (d *dial) importSchemas() *cobra.Command {
-	return d.copySchemas(&cobra.Command{
+func newSchemaImport(env *Env) *cobra.Command {
+	return copySchemas(env, &cobra.Command{
 		Use:   "import URL",
 		Short: "Copy all schemas from another registry, with their ids",
 		Long: `Copy all subjects from a running registry that has Confluent's API. Ids, version numbers, deletions, settings and the
@@ -162,8 +163,8 @@ versions that this cluster rejects, for example because their id is taken, and t
 	})
 }
 
-func (d *dial) exportSchemas() *cobra.Command {
-	return d.copySchemas(&cobra.Command{
+func newSchemaExport(env *Env) *cobra.Command {
+	return copySchemas(env, &cobra.Command{
 		Use:   "export URL",
 		Short: "Copy all schemas to another registry, with their ids",
 		Long: `Copy the versions and settings that a running registry with Confluent's API lacks to it, with their ids. Each subject
@@ -176,8 +177,8 @@ command lists the versions that the registry rejects, and then exits with status
 }
 
 // copySchemas completes the command of an import or an export.
-func (d *dial) copySchemas(
-	cmd *cobra.Command, action string,
+func copySchemas(
+	env *Env, cmd *cobra.Command, action string,
 	run func(context.Context, *admin.Registry, *schemasync.Client) (*admin.Imported, error),
 ) *cobra.Command {
 	addRegistryFlags(cmd.Flags())
@@ -188,18 +189,18 @@ func (d *dial) copySchemas(
 			return err
 		}
 		defer transport.CloseIdleConnections()
-		return d.callRegistry(cmd, func(_ context.Context, r *admin.Registry) error {
+		return env.callRegistry(cmd, func(_ context.Context, r *admin.Registry) error {
 			done, err := run(cmd.Context(), r, other) // each request has a timeout, the whole copy none
 			if err != nil {
 				return err
 			}
-			return d.printCopied(cmd.OutOrStdout(), action, done)
+			return printCopied(env, cmd.OutOrStdout(), action, done)
 		})
 	}
 	return cmd
 }
 
-func (d *dial) printCopied(out io.Writer, action string, done *admin.Imported) error {
+func printCopied(env *Env, out io.Writer, action string, done *admin.Imported) error {
 	lines := []string{
 		action + "ed " + text.Count(done.Versions, "version") + " of " + text.Count(done.Subjects, "subject"),
 	}
@@ -212,7 +213,7 @@ func (d *dial) printCopied(out io.Writer, action string, done *admin.Imported) e
 	add("removed", done.Removed)
 	add("kept", done.Kept)
 	add("rejected", done.Rejected)
-	err := d.print(out, done, func(w writer) error { return printLines(w, lines) })
+	err := env.print(out, done, func(w io.Writer) error { return printLines(w, lines) })
 	if err == nil && len(done.Rejected) > 0 {
 		err = fmt.Errorf("the %s is incomplete: %s rejected", action, text.Count(len(done.Rejected), "change"))
 	}

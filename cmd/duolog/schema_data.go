@@ -29,8 +29,8 @@ type messageDecoder struct {
 	raw, warned bool
 }
 
-// newDecoder needs a dial that has not connected, because connecting reduces its list of addresses to one.
-func newDecoder(cmd *cobra.Command, d dial, topic string, raw bool) *messageDecoder {
+// newDecoder needs a Dialer that has not connected, because connecting reduces its list of addresses to one.
+func newDecoder(cmd *cobra.Command, d Dialer, topic string, raw bool) *messageDecoder {
 	connect := func(ctx context.Context) (*admin.Registry, error) {
 		attempt := d
 		c, err := attempt.connect(ctx)
@@ -78,8 +78,8 @@ func (p *produceFlags) loadSchemas(cmd *cobra.Command) error {
 	if p.keySchema+p.valueSchema == "" {
 		return nil
 	}
-	d := p.dial // connecting changes it
-	return d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) (err error) {
+	env := p.Env // connecting changes it
+	return env.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) (err error) {
 		p.encoder, err = r.Encoder(ctx, parseSchemaRef(p.keySchema), parseSchemaRef(p.valueSchema))
 		return err
 	})
@@ -131,5 +131,5 @@ func (s *fieldSelection) result() error {
 		return nil
 	}
 	return fmt.Errorf("the output may be incomplete: skipped %s that could not be decoded",
-		count(s.undecodable, "message"))
+		text.Count(s.undecodable, "message"))
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"path"
@@ -43,13 +44,13 @@ func (f *schemaFile) read(cmd *cobra.Command, name string) (s sr.Schema, err err
 	byExtension := map[string]string{".avsc": "avro", ".proto": "protobuf", ".json": "json"}
 	kind := cmp.Or(f.kind, byExtension[strings.ToLower(path.Ext(name))])
 	if kind == "" || s.Type.UnmarshalText([]byte(strings.ToUpper(kind))) != nil {
-		return s, fmt.Errorf("%w: set --type to avro, protobuf or json", errUsage)
+		return s, fmt.Errorf("%w: set --type to avro, protobuf or json", admin.ErrUsage)
 	}
 	for _, given := range f.references {
 		r := sr.SchemaReference{Version: latestVersion}
 		r.Name, r.Subject, _ = strings.Cut(given, "=")
 		if r.Name == "" || r.Subject == "" {
-			return s, fmt.Errorf("%w: --reference %q is not of the form NAME=SUBJECT[:VERSION]", errUsage, given)
+			return s, fmt.Errorf("%w: --reference %q is not of the form NAME=SUBJECT[:VERSION]", admin.ErrUsage, given)
 		}
 		if i := strings.LastIndexByte(r.Subject, ':'); i > 0 { // a subject in a context has colons too
 			if version, err := versionArgument([]string{r.Subject[i+1:]}, 0); err == nil {
@@ -96,7 +97,7 @@ func (f *schemaFile) params(ctx context.Context, params ...sr.Param) context.Con
 	return sr.WithParams(ctx, params...)
 }
 
-func (d *dial) registerSchema() *cobra.Command {
+func newSchemaRegister(env *Env) *cobra.Command {
 	var file schemaFile
 	cmd := &cobra.Command{
 		Use:   "register SUBJECT FILE",
@@ -109,13 +110,14 @@ func (d *dial) registerSchema() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
+			return env.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
 				var v sr.SubjectSchema
 				path := "/subjects/" + url.PathEscape(args[0]) + "/versions"
 				if err := r.Do(file.params(ctx), http.MethodPost, path, s, &v); err != nil {
 					return admin.RegistryError(err)
 				}
-				return d.printf(cmd.OutOrStdout(), v, "version %d of %s has id %d", v.Version, text.Escape(v.Subject), v.ID)
+				return env.printf(cmd.OutOrStdout(), v, "version %d of %s has id %d", v.Version, text.Escape(v.Subject),
+					v.ID)
 			})
 		},
 	}
@@ -123,7 +125,7 @@ func (d *dial) registerSchema() *cobra.Command {
 	return cmd
 }
 
-func (d *dial) checkSchema() *cobra.Command {
+func newSchemaCheck(env *Env) *cobra.Command {
 	var file schemaFile
 	cmd := &cobra.Command{
 		Use:     "check SUBJECT FILE",
@@ -135,7 +137,7 @@ func (d *dial) checkSchema() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
+			return env.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
 				var result sr.CheckCompatibilityResult
 				path := "/compatibility/subjects/" + url.PathEscape(args[0]) + "/versions"
 				if err := r.Do(file.params(ctx, sr.Verbose), http.MethodPost, path, s, &result); err != nil {
@@ -143,9 +145,10 @@ func (d *dial) checkSchema() *cobra.Command {
 				}
 				value := map[string]any{"compatible": result.Is, "messages": result.Messages}
 				if result.Is {
-					return d.printf(cmd.OutOrStdout(), value, "compatible with %s", text.Escape(args[0]))
+					return env.printf(cmd.OutOrStdout(), value, "compatible with %s", text.Escape(args[0]))
 				}
-				err := d.print(cmd.OutOrStdout(), value, func(w writer) error { return printLines(w, result.Messages) })
+				err := env.print(cmd.OutOrStdout(), value,
+					func(w io.Writer) error { return printLines(w, result.Messages) })
 				return errors.Join(err, fmt.Errorf("the schema is incompatible with %s", text.Escape(args[0])))
 			})
 		},
@@ -154,7 +157,7 @@ func (d *dial) checkSchema() *cobra.Command {
 	return cmd
 }
 
-func (d *dial) diffSchemas() *cobra.Command {
+func newSchemaDiff(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "diff SUBJECT [FROM [TO]]",
 		Short:   "Show the differences between two versions; by default between the last two",
@@ -166,7 +169,7 @@ func (d *dial) diffSchemas() *cobra.Command {
 			if err := cmp.Or(fromErr, toErr); err != nil {
 				return err
 			}
-			return d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
+			return env.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
 				all, err := r.SubjectVersions(ctx, args[0])
 				if err != nil {
 					return admin.RegistryError(err)
@@ -187,7 +190,7 @@ func (d *dial) diffSchemas() *cobra.Command {
 					return err
 				}
 				value := map[string]any{"subject": a.Subject, "from": a.Version, "to": b.Version, "diff": diff}
-				return d.print(cmd.OutOrStdout(), value, func(w writer) error {
+				return env.print(cmd.OutOrStdout(), value, func(w io.Writer) error {
 					return printLines(w, strings.Split(strings.TrimSuffix(cmp.Or(diff, "no differences"), "\n"), "\n"))
 				})
 			})
@@ -214,7 +217,7 @@ func diffLines(s sr.Schema) (lines []string) {
 	return lines
 }
 
-func printLines(w writer, lines []string) error {
+func printLines(w io.Writer, lines []string) error {
 	for _, line := range lines {
 		if _, err := fmt.Fprintln(w, text.Escape(line)); err != nil {
 			return err

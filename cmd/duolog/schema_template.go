@@ -5,13 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
 )
 
-func (d *dial) schemaTemplate() *cobra.Command {
+func newSchemaTemplate(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "template SUBJECT[@VERSION][#MESSAGE]",
 		Short: "Print a JSON value to fill in for the --value-schema flag of duolog produce",
@@ -21,14 +22,14 @@ func (d *dial) schemaTemplate() *cobra.Command {
 		Args:    exactly("a subject"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" {
-				return fmt.Errorf("%w: the subject is empty", errUsage)
+				return fmt.Errorf("%w: the subject is empty", admin.ErrUsage)
 			}
-			return d.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
+			return env.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) error {
 				template, err := r.Template(ctx, parseSchemaRef(args[0]))
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), template, func(w writer) error {
+				return env.print(cmd.OutOrStdout(), template, func(w io.Writer) error {
 					var indented bytes.Buffer
 					if err := json.Indent(&indented, escapeControls([]byte(template.Text)), "", "  "); err != nil {
 						return err

@@ -15,23 +15,23 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/auth/certificates"
+	"github.com/duolog/duolog/internal/buildinfo"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// securityFlags holds the connection settings of a command.
-type securityFlags struct {
-	profile string
-	// options is set by resolveConnection. If onDemand is set, that requires a connection flag on the command line.
-	options  connectionOptions
-	onDemand bool
-	// arguments repeats the options in suggested commands. advises is set if the text output suggests any.
-	arguments []string
-	advises   bool
+// clientID identifies the command line to the nodes.
+var clientID = "duolog " + buildinfo.Version
+
+// Dialer connects to a cluster, whichever of a node's listeners its address belongs to. Connecting reduces bootstrap to
+// the address in use, so a caller that connects again later keeps a copy.
+type Dialer struct {
+	bootstrap string // addresses, separated by commas
+	options   connectionOptions
 }
 
 // addSecurity adds the flags that select a profile or override it. flags must also get a bootstrap flag.
-func (s *securityFlags) addSecurity(flags *pflag.FlagSet) {
-	flags.Var(profileFlag{s}, "profile", "connection profile to use instead of the current one; see duolog profile")
+func (env *Env) addSecurity(flags *pflag.FlagSet) {
+	flags.Var(profileFlag{env}, "profile", "connection profile to use instead of the current one; see duolog profile")
 	addSecurityOptions(flags)
 }
 
@@ -48,22 +48,21 @@ func addSecurityOptions(flags *pflag.FlagSet) {
 }
 
 // security builds the connection settings from the options. Errors are usage errors.
-func (s *securityFlags) security() (security *admin.Security, err error) {
-	o := s.options
+func (o connectionOptions) security() (security *admin.Security, err error) {
 	security = &admin.Security{
 		User: o["login"], Mechanism: strings.ToUpper(cmp.Or(o["login-mechanism"], admin.Mechanisms()[0])),
 	}
 	switch file := o["login-password-file"]; {
 	case security.User == "":
 	case file == "" && o[passwordOption] == "":
-		return nil, fmt.Errorf("%w: --login requires --login-password-file FILE or %s", errUsage,
+		return nil, fmt.Errorf("%w: --login requires --login-password-file FILE or %s", admin.ErrUsage,
 			variableOf(passwordOption))
 	case !slices.Contains(admin.Mechanisms(), security.Mechanism):
-		return nil, fmt.Errorf("%w: invalid --login-mechanism %q; use one of %s", errUsage, o["login-mechanism"],
+		return nil, fmt.Errorf("%w: invalid --login-mechanism %q; use one of %s", admin.ErrUsage, o["login-mechanism"],
 			strings.Join(admin.Mechanisms(), ", "))
 	case file == "-":
 		return nil, fmt.Errorf("%w: --login-password-file - works only in duolog profile set; name a file, or set %s",
-			errUsage, variableOf(passwordOption))
+			admin.ErrUsage, variableOf(passwordOption))
 	case o[passwordOption] == "": // read once, because the file may be a pipe
 		if o[passwordOption], err = readPassword(nil, "--login-password-file", file); err != nil {
 			return nil, err
@@ -74,7 +73,7 @@ func (s *securityFlags) security() (security *admin.Security, err error) {
 	}
 	if o["tls"] == "true" || o["tls-insecure"] == "true" || o["tls-ca"]+o["tls-cert"]+o["tls-key"] != "" {
 		if security.TLS, err = o.tlsConfig(); err != nil {
-			return nil, fmt.Errorf("%w: %w", errUsage, err)
+			return nil, fmt.Errorf("%w: %w", admin.ErrUsage, err)
 		}
 	}
 	return security, nil
@@ -120,39 +119,29 @@ func (o connectionOptions) tlsConfig() (*tls.Config, error) {
 }
 
 // kafkaAt dials a Kafka listener.
-func (d *dial) kafkaAt(ctx context.Context, address string) (*admin.Client, error) {
-	security, err := d.security()
+func (d *Dialer) kafkaAt(ctx context.Context, address string) (*admin.Client, error) {
+	security, err := d.options.security()
 	if err != nil {
 		return nil, err
 	}
-	return admin.DialWith(ctx, security, address, "duolog "+version)
-}
-
-// dialer returns a dialer for RocketMQ listeners.
-func (d *dial) dialer() (rocketclient.Dialer, error) {
-	security, err := d.security()
-	if err != nil {
-		return nil, err
-	}
-	return func(ctx context.Context, address string) (net.Conn, error) {
-		return security.Dial(ctx, "tcp", address)
-	}, nil
+	return admin.DialWith(ctx, security, address, clientID)
 }
 
 // rocketMQAt dials a RocketMQ listener.
-func (d *dial) rocketMQAt(ctx context.Context, address string) (*rocketclient.Client, error) {
-	dialer, err := d.dialer()
+func (d *Dialer) rocketMQAt(ctx context.Context, address string) (*rocketclient.Client, error) {
+	security, err := d.options.security()
 	if err != nil {
 		return nil, err
 	}
+	dialer := func(ctx context.Context, address string) (net.Conn, error) { return security.Dial(ctx, "tcp", address) }
 	return d.dialRocketMQ(ctx, dialer, address)
 }
 
 // dialRocketMQ dials with the credentials of --login, if set.
-func (d *dial) dialRocketMQ(
+func (d *Dialer) dialRocketMQ(
 	ctx context.Context, dialer rocketclient.Dialer, address string,
 ) (*rocketclient.Client, error) {
-	security, err := d.security()
+	security, err := d.options.security()
 	if err != nil {
 		return nil, err
 	}
@@ -161,8 +150,8 @@ func (d *dial) dialRocketMQ(
 }
 
 // speaksTLS returns an error if the listener at address requires TLS and no TLS flag is set.
-func (d *dial) speaksTLS(ctx context.Context, address string) error {
-	security, err := d.security()
+func (d *Dialer) speaksTLS(ctx context.Context, address string) error {
+	security, err := d.options.security()
 	if err != nil || security.TLS != nil || !admin.SpeaksTLS(ctx, address) {
 		return nil
 	}

@@ -48,16 +48,18 @@ func (r resource) explain(ctx context.Context, c *admin.Client, name string, err
 	case len(names) == 1:
 		message += "; there is 1 " + r.noun
 	default:
-		message += "; there are " + count(len(names), r.noun)
+		message += "; there are " + text.Count(len(names), r.noun)
 	}
-	return &rewordedError{message, err}
+	return reword(message, err)
 }
 
-// rewordedError replaces the message of an error and keeps its kind.
 type rewordedError struct {
 	message string
 	cause   error
 }
+
+// reword returns an error with a new message and the kind of its cause.
+func reword(message string, cause error) error { return &rewordedError{message, cause} }
 
 func (e *rewordedError) Error() string { return e.message }
 func (e *rewordedError) Unwrap() error { return e.cause }
@@ -68,7 +70,7 @@ func matcher(patterns []string) (func(name string) bool, error) {
 	for _, pattern := range patterns {
 		compiled, err := regexp.Compile(pattern)
 		if err != nil {
-			return nil, fmt.Errorf("%w: invalid regular expression %q: %w", errUsage, pattern, err)
+			return nil, fmt.Errorf("%w: invalid regular expression %q: %w", admin.ErrUsage, pattern, err)
 		}
 		compiled.Longest()
 		all = append(all, compiled)
@@ -118,7 +120,7 @@ func (s *selection) expand(ctx context.Context, c *admin.Client, args []string) 
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return !matches(name) })
 	if err == nil && len(names) == 0 && !s.ifExists {
-		err = &rewordedError{fmt.Sprintf("no %s matches %s", s.noun, strings.Join(args, " or ")), s.unknown}
+		err = reword(fmt.Sprintf("no %s matches %s", s.noun, strings.Join(args, " or ")), s.unknown)
 	}
 	return names, err
 }
@@ -128,12 +130,12 @@ type operation func(ctx context.Context, c *admin.Client, name string) (result, 
 
 // each completes cmd as a command that runs do for every selected name, and continues after a failure. The JSON output
 // is one object for a single name, and an array for several names or a pattern.
-func (d *dial) each(cmd *cobra.Command, s *selection, do operation) *cobra.Command {
+func (env *Env) each(cmd *cobra.Command, s *selection, do operation) *cobra.Command {
 	cmd.Args = atLeast("a " + s.noun + " name")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		progress, stop := startActivity(cmd, "waiting for the cluster")
 		defer stop()
-		return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+		return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 			names, err := s.expand(ctx, c, args)
 			if err != nil {
 				return err
@@ -142,7 +144,7 @@ func (d *dial) each(cmd *cobra.Command, s *selection, do operation) *cobra.Comma
 			for i, name := range names {
 				progress.set("%s %d of %d: %s", s.noun, i+1, len(names), name)
 				r, err := s.apply(cmd.Context(), c, name, do)
-				if err == nil && d.output != "json" {
+				if err == nil && env.output != "json" {
 					err = r.text(cmd.OutOrStdout())
 				}
 				if err == nil {
@@ -155,7 +157,7 @@ func (d *dial) each(cmd *cobra.Command, s *selection, do operation) *cobra.Comma
 				}
 			}
 			switch {
-			case d.output != "json":
+			case env.output != "json":
 			case s.regex || len(args) > 1:
 				err = writeJSON(cmd.OutOrStdout(), values, "  ")
 			case len(values) == 1:

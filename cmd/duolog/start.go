@@ -24,8 +24,6 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-type writer = io.Writer
-
 func newStart() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "start",
@@ -67,7 +65,7 @@ sources. duolog config explain KEY describes a setting.`,
 }
 
 // serve runs a node until ctx is done or the node fails. It reloads the configuration file if that is a regular file.
-func serve(ctx context.Context, options config.Options, file *settingsFile, began time.Time, stdout writer) error {
+func serve(ctx context.Context, options config.Options, file *settingsFile, began time.Time, stdout io.Writer) error {
 	node, err := broker.Open(ctx, options, web)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -119,7 +117,7 @@ func closeAfter(node *broker.Broker, err error) error {
 }
 
 // announce prints the startup table and, last, the "ready" line with every bound address. Tools wait for that line.
-func announce(w writer, node *broker.Broker, took time.Duration) error {
+func announce(w io.Writer, node *broker.Broker, took time.Duration) error {
 	if url := node.ConsoleURL(); url != "" {
 		fmt.Fprintln(w, "console", url)
 	}
@@ -145,7 +143,7 @@ func announce(w writer, node *broker.Broker, took time.Duration) error {
 
 // printDisabledProtocols lists the protocols that the node does not serve and how to enable them. Client protocols are
 // not listed for a node without any client listener.
-func printDisabledProtocols(w writer, addresses []broker.Address) {
+func printDisabledProtocols(w io.Writer, addresses []broker.Address) {
 	has := func(p config.Protocol) bool {
 		return slices.ContainsFunc(addresses, func(a broker.Address) bool { return a.Protocol == p })
 	}
@@ -162,7 +160,7 @@ func printDisabledProtocols(w writer, addresses []broker.Address) {
 }
 
 // printExamples prints example commands for a new user, using the name by which this program was invoked.
-func printExamples(w writer, addresses []broker.Address) {
+func printExamples(w io.Writer, addresses []broker.Address) {
 	var hints []string
 	seen := map[config.Protocol]bool{}
 	for _, a := range addresses {

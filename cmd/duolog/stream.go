@@ -68,8 +68,9 @@ func unescapeFlag(flag, value string) (string, error) {
 		out = append(out, value[:at]...)
 		r, multibyte, rest, err := strconv.UnquoteChar(value[at:], 0)
 		if err != nil {
-			return "", fmt.Errorf(`%w: --%s has an invalid escape at %.8q; use \n, \r, \t, \\ or \xHH`, errUsage, flag,
-				value[at:])
+			return "",
+				fmt.Errorf(`%w: --%s has an invalid escape at %.8q; use \n, \r, \t, \\ or \xHH`, admin.ErrUsage, flag,
+					value[at:])
 		}
 		value = rest
 		if multibyte {

@@ -59,7 +59,7 @@ func (t *tailFlags) flags(cmd *cobra.Command) {
 // tail prints the latest messages and follows the topic. It calls truncated if there are older messages.
 func (t *tailFlags) tail(cmd *cobra.Command, topic string, truncated func()) error {
 	if t.records < 0 {
-		return fmt.Errorf("%w: --records is %d, must not be negative", errUsage, t.records)
+		return fmt.Errorf("%w: --records is %d, must not be negative", admin.ErrUsage, t.records)
 	}
 	write := func(w *bufio.Writer, m *client.Message, decoded *admin.Decoded) error {
 		if t.output == "json" {
@@ -104,7 +104,7 @@ func (t *tailFlags) stream(
 	read func(context.Context, *admin.TopicRoute, messagePrinter) error,
 ) error {
 	defer catchBrokenPipe()()
-	d := newDecoder(cmd, t.dial, topic, t.raw)
+	d := newDecoder(cmd, t.Dialer, topic, t.raw)
 	defer d.Close()
 	filter, err := admin.NewFieldFilter(t.where, t.search, d.Decoder)
 	if err != nil {

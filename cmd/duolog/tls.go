@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/internal/auth/certificates"
 	"github.com/duolog/duolog/internal/hostport"
 )
@@ -56,7 +58,7 @@ type nodeCertificate struct {
 
 func newTLSGenerate() *cobra.Command {
 	var g certificateGenerator
-	d := &dial{}
+	out := &Printer{}
 	cmd := &cobra.Command{
 		Use:   "generate HOST[,HOST…]…",
 		Short: "Generate a certificate authority and a certificate for each node",
@@ -76,13 +78,13 @@ renews certificates. Any holder of ca.key or of a node's file can join the clust
 			if err != nil {
 				return err
 			}
-			return d.print(cmd.OutOrStdout(), result, result.write)
+			return out.print(cmd.OutOrStdout(), result, result.write)
 		},
 	}
 	cmd.Flags().StringVar(&g.dir, "dir", "tls", "directory of the CA and the certificates")
 	cmd.Flags().IntVar(&g.days, "days", 730, "validity of the node certificates, in days")
 	cmd.Flags().BoolVar(&g.renew, "renew", false, "replace existing node certificates")
-	cmd.Flags().StringVarP(&d.output, "output", "o", "text", "text or json")
+	out.addOutputFlag(cmd.Flags())
 	return cmd
 }
 
@@ -90,7 +92,7 @@ renews certificates. Any holder of ca.key or of a node's file can join the clust
 func (g *certificateGenerator) generate(nodes []string, now time.Time) (*generatedCertificates, error) {
 	const maxDays = 36_500
 	if g.days < 1 || g.days > maxDays {
-		return nil, fmt.Errorf("%w: --days is %d, must be from 1 to %d", errUsage, g.days, maxDays)
+		return nil, fmt.Errorf("%w: --days is %d, must be from 1 to %d", admin.ErrUsage, g.days, maxDays)
 	}
 	r := &generatedCertificates{CA: filepath.Join(g.dir, caCertificateFile), CAKey: filepath.Join(g.dir, caKeyFile)}
 	used := map[string]bool{r.CA: true}
@@ -101,7 +103,8 @@ func (g *certificateGenerator) generate(nodes []string, now time.Time) (*generat
 		}
 		file := filepath.Join(g.dir, strings.NewReplacer(":", "_", "*", "_").Replace(hosts[0])+".pem")
 		if used[file] {
-			return nil, fmt.Errorf("%w: %s would be written twice; list another host of %q first", errUsage, file, node)
+			return nil,
+				fmt.Errorf("%w: %s would be written twice; list another host of %q first", admin.ErrUsage, file, node)
 		}
 		if _, err := os.Stat(file); err == nil && !g.renew {
 			return nil, fmt.Errorf("%s already exists; use --renew to replace it", file)
@@ -133,7 +136,7 @@ func parseHosts(list string) (hosts []string, err error) {
 		host := strings.ToLower(strings.TrimSuffix(hostport.Host(strings.TrimSpace(item)), "."))
 		if ip := net.ParseIP(host); ip.IsUnspecified() || ip == nil && !hostName.MatchString(host) {
 			return nil, fmt.Errorf("%w: invalid host %q; use an ASCII host name or an IP address, without a port",
-				errUsage, item)
+				admin.ErrUsage, item)
 		}
 		hosts = append(hosts, host)
 	}
@@ -184,7 +187,7 @@ func replaceFile(name string, content []byte, mode fs.FileMode) error {
 	return err
 }
 
-func (r *generatedCertificates) write(w writer) error {
+func (r *generatedCertificates) write(w io.Writer) error {
 	table := newTable(w, "FILE", "HOSTS", "EXPIRES")
 	for _, n := range r.Nodes {
 		table.row(untruncated(n.File), untruncated(strings.Join(n.Hosts, ",")), n.Expires.Format(time.DateOnly))

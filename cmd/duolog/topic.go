@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,22 +32,22 @@ retention.ms=7d and retention.bytes=1GiB.`,
   duolog topic create reminders --queues 8 --config message.type=DELAY
   duolog topic describe orders -o json`,
 	}
-	d := newDial(cmd)
-	cmd.AddCommand(d.create(), d.list())
+	env := newEnv(cmd)
+	cmd.AddCommand(newTopicCreate(env), newTopicList(env))
 	remove := &cobra.Command{
 		Use: "delete NAME…", Short: "Delete topics and their records",
 		Example: "  duolog topic delete orders refunds --if-exists\n  duolog topic delete --regex 'test-.*' --dry-run",
 	}
 	for _, sub := range []*cobra.Command{
-		d.describe(), d.alter(), d.topicConfig(), d.purgeTopic(), d.trimTopic(),
-		d.each(remove, topicResource.forChanging(remove), reporting("deleted", (*admin.Client).DeleteTopic)),
+		newTopicDescribe(env), newTopicAlter(env), newTopicConfig(env), newTopicPurge(env), newTopicTrim(env),
+		env.each(remove, topicResource.forChanging(remove), reporting("deleted", (*admin.Client).DeleteTopic)),
 	} {
-		cmd.AddCommand(d.withCompletion(sub, topicNames))
+		cmd.AddCommand(env.withCompletion(sub, topicNames))
 	}
 	return cmd
 }
 
-func (d *dial) create() *cobra.Command {
+func newTopicCreate(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME…",
 		Short: "Create topics",
@@ -63,7 +64,7 @@ func (d *dial) create() *cobra.Command {
 		t.Configs, err = configValues(*configs)
 		return err
 	}
-	return d.each(cmd, &selection{resource: topicResource},
+	return env.each(cmd, &selection{resource: topicResource},
 		func(ctx context.Context, c *admin.Client, name string) (result, error) {
 			t.Name = name
 			format := "created %s, %s"
@@ -79,14 +80,14 @@ func (d *dial) create() *cobra.Command {
 			if err != nil {
 				return result{}, fmt.Errorf("the topic exists, but cannot be described: %w", err)
 			}
-			return resultf(topic, format, topic.Name, count(len(topic.Partitions), "partition")), nil
+			return resultf(topic, format, topic.Name, text.Count(len(topic.Partitions), "partition")), nil
 		})
 }
 
 // isSystemTopic reports whether a topic holds the cluster's own state, as __consumer_offsets does.
 func isSystemTopic(t admin.Topic) bool { return t.Internal && strings.HasPrefix(t.Name, "__") }
 
-func (d *dial) list() *cobra.Command {
+func newTopicList(env *Env) *cobra.Command {
 	var internal bool
 	cmd := &cobra.Command{
 		Use:   "list [PATTERN…]",
@@ -101,7 +102,7 @@ A dash stands for an unknown value, such as the number of records in a compacted
 			if err != nil {
 				return err
 			}
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				all, err := c.Topics(ctx)
 				if err != nil {
 					return err
@@ -109,12 +110,12 @@ A dash stands for an unknown value, such as the number of records in a compacted
 				topics := []admin.Topic{} // "[]", not "null"
 				for _, t := range all {
 					if (len(patterns) == 0 || matches(t.Name)) &&
-						(internal || d.output == "json" || !isSystemTopic(t)) {
+						(internal || env.output == "json" || !isSystemTopic(t)) {
 						topics = append(topics, t)
 					}
 				}
 				c.AddUsage(ctx, topics)
-				return d.print(cmd.OutOrStdout(), topics, func(w writer) error { return writeTopics(w, topics) })
+				return env.print(cmd.OutOrStdout(), topics, func(w io.Writer) error { return writeTopics(w, topics) })
 			})
 		},
 	}
@@ -123,7 +124,7 @@ A dash stands for an unknown value, such as the number of records in a compacted
 	return cmd
 }
 
-func writeTopics(w writer, topics []admin.Topic) error {
+func writeTopics(w io.Writer, topics []admin.Topic) error {
 	table := newTable(w, "TOPIC", "PARTITIONS", "RECORDS", "SIZE")
 	for _, t := range topics {
 		records, size := int64(0), "-"
@@ -151,20 +152,20 @@ func recordsIn(t *admin.Topic, p *admin.Partition) int64 {
 	return p.End - p.Start
 }
 
-func (d *dial) describe() *cobra.Command {
+func newTopicDescribe(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "describe NAME…",
 		Example: "  duolog topic describe orders -o json\n  duolog topic describe --regex 'orders.*'",
 		Short:   "Show the partitions of topics with their leaders and offsets",
 	}
-	return d.each(cmd, topicResource.forReading(cmd),
+	return env.each(cmd, topicResource.forReading(cmd),
 		func(ctx context.Context, c *admin.Client, name string) (result, error) {
 			topic, err := c.Describe(ctx, name)
-			return result{topic, func(w writer) error { return d.writeTopic(w, &topic) }}, err
+			return result{topic, func(w io.Writer) error { return writeTopic(env, w, &topic) }}, err
 		})
 }
 
-func (d *dial) writeTopic(w writer, topic *admin.Topic) error {
+func writeTopic(env *Env, w io.Writer, topic *admin.Topic) error {
 	fmt.Fprintf(w, "%s   id %s\n", topic.Name, topic.ID)
 	table := newTable(w, "PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END", "RECORDS", "IN SYNC")
 	closed := 0
@@ -184,7 +185,7 @@ func (d *dial) writeTopic(w writer, topic *admin.Topic) error {
 	}
 	if closed > 0 {
 		fmt.Fprintf(w, "%s of %d unavailable for writes: a majority of replicas is unreachable (%s)\n",
-			count(closed, "partition"), len(topic.Partitions), d.withConnection("see duolog doctor"))
+			text.Count(closed, "partition"), len(topic.Partitions), env.withConnection("see duolog doctor"))
 	}
 	if topic.Lacks != "" {
 		fmt.Fprintf(w, "some offsets are unavailable: %s\n", text.Escape(topic.Lacks))
@@ -193,7 +194,7 @@ func (d *dial) writeTopic(w writer, topic *admin.Topic) error {
 }
 
 // showCompactions prints the compaction progress of a compacted topic's partitions.
-func showCompactions(w writer, partitions []admin.Partition) error {
+func showCompactions(w io.Writer, partitions []admin.Partition) error {
 	if !slices.ContainsFunc(partitions, func(p admin.Partition) bool { return p.Compaction != nil }) {
 		return nil
 	}
@@ -223,7 +224,7 @@ func showCompactions(w writer, partitions []admin.Partition) error {
 }
 
 // showTiers prints the local and remote extent of a tiered topic's partitions.
-func showTiers(w writer, partitions []admin.Partition) error {
+func showTiers(w io.Writer, partitions []admin.Partition) error {
 	if !slices.ContainsFunc(partitions, func(p admin.Partition) bool { return p.Tiers != nil }) {
 		return nil
 	}
@@ -243,7 +244,7 @@ func keyValues(texts []string) (map[string]string, error) {
 	for _, c := range texts {
 		key, value, ok := strings.Cut(c, "=")
 		if !ok {
-			return nil, fmt.Errorf("%w: %q is not of the form KEY=VALUE", errUsage, c)
+			return nil, fmt.Errorf("%w: %q is not of the form KEY=VALUE", admin.ErrUsage, c)
 		}
 		configs[key] = value
 	}
@@ -254,7 +255,8 @@ func keyValues(texts []string) (map[string]string, error) {
 func exactly(description string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
-			return fmt.Errorf("%w: %s takes %s, got %d arguments", errUsage, cmd.CommandPath(), description, len(args))
+			return fmt.Errorf("%w: %s takes %s, got %d arguments", admin.ErrUsage, cmd.CommandPath(), description,
+				len(args))
 		}
 		return nil
 	}
@@ -267,5 +269,3 @@ func numbers(list []int32) string {
 	}
 	return strings.Join(texts, ",")
 }
-
-func count(n int, noun string) string { return text.Count(n, noun) }

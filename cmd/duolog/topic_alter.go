@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -12,7 +13,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-func (d *dial) alter() *cobra.Command {
+func newTopicAlter(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alter NAME…",
 		Short: "Add partitions to topics or change their configs",
@@ -32,23 +33,23 @@ clients stay in their partitions until you change the topic's ordering.partition
 		configs, err := configValues(*set)
 		changes = admin.Changes(configs, *unset)
 		if err == nil && *partitions == 0 && len(changes) == 0 {
-			return fmt.Errorf("%w: no changes; specify --partitions, --config or --delete-config", errUsage)
+			return fmt.Errorf("%w: no changes; specify --partitions, --config or --delete-config", admin.ErrUsage)
 		}
 		return err
 	}
-	return d.each(cmd, topicResource.forChanging(cmd),
+	return env.each(cmd, topicResource.forChanging(cmd),
 		func(ctx context.Context, c *admin.Client, name string) (result, error) {
 			topic, err := c.ChangeTopic(ctx, name, *partitions, changes)
 			if err == nil && *partitions != 0 {
 				explainGrowth(ctx, cmd.ErrOrStderr(), c, name, len(topic.Partitions))
 			}
-			return resultf(topic, "altered %s: %s, %s changed", name, count(len(topic.Partitions), "partition"),
-				count(len(changes), "config")), err
+			return resultf(topic, "altered %s: %s, %s changed", name, text.Count(len(topic.Partitions), "partition"),
+				text.Count(len(changes), "config")), err
 		})
 }
 
 // explainGrowth tells the user how added partitions affect the order of a topic's records.
-func explainGrowth(ctx context.Context, w writer, c *admin.Client, name string, partitions int) {
+func explainGrowth(ctx context.Context, w io.Writer, c *admin.Client, name string, partitions int) {
 	shown := text.Name(name)
 	fmt.Fprintf(w, "duolog: keys of %s will move: Kafka and RocketMQ producers now choose among %d partitions, so a "+
 		"consumer with a backlog can receive a key's newer records first\n", shown, partitions)
@@ -57,12 +58,12 @@ func explainGrowth(ctx context.Context, w writer, c *admin.Client, name string, 
 		if limit, err := strconv.Atoi(valueOf(config.Value)); err == nil && limit > 0 && limit < partitions {
 			fmt.Fprintf(w, "duolog: MQTT topic names and gRPC message groups stay in the original %s; to spread them "+
 				"when consumers have caught up, run: duolog topic alter %s --delete-config %s\n",
-				count(limit, "partition"), shown, image.OrderingPartitions)
+				text.Count(limit, "partition"), shown, image.OrderingPartitions)
 		}
 	}
 }
 
-func (d *dial) purgeTopic() *cobra.Command {
+func newTopicPurge(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "purge NAME…", Short: "Delete the records of topics and keep the topics",
 		Example: "  duolog topic purge orders\n  duolog topic purge orders --partition 0",
@@ -70,13 +71,13 @@ func (d *dial) purgeTopic() *cobra.Command {
 	partition := cmd.Flags().Int32P("partition", "p", admin.AllPartitions, "purge only this partition")
 	before := cmd.Flags().Int64("before", admin.Latest,
 		"with --partition: purge only records below this offset; see also duolog topic trim")
-	return d.each(cmd, topicResource.forChanging(cmd),
+	return env.each(cmd, topicResource.forChanging(cmd),
 		reporting("purged", func(c *admin.Client, ctx context.Context, name string) error {
 			return c.PurgeTopic(ctx, name, *partition, *before)
 		}))
 }
 
-func (d *dial) trimTopic() *cobra.Command {
+func newTopicTrim(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "trim NAME…", Short: "Delete the records below an offset",
 		Long: `Delete the records below an offset, in all partitions or the given ones. If the offset is beyond the
@@ -88,19 +89,19 @@ end of one of these partitions, the topic is not changed.`,
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if !cmd.Flags().Changed("offset") || *offset < 0 {
 			return fmt.Errorf("%w: specify the first offset to keep with --offset; duolog topic purge deletes all "+
-				"records", errUsage)
+				"records", admin.ErrUsage)
 		}
 		return nil
 	}
-	return d.each(cmd, topicResource.forChanging(cmd),
+	return env.each(cmd, topicResource.forChanging(cmd),
 		func(ctx context.Context, c *admin.Client, name string) (result, error) {
 			trimmed, err := c.TrimTopic(ctx, name, *wanted, *offset)
 			return resultf(map[string]any{"trimmed": name, "offset": *offset, "partitions": trimmed},
-				"trimmed %s below offset %d in %s", name, *offset, count(len(trimmed), "partition")), err
+				"trimmed %s below offset %d in %s", name, *offset, text.Count(len(trimmed), "partition")), err
 		})
 }
 
-func (d *dial) topicConfig() *cobra.Command {
+func newTopicConfig(env *Env) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:     "config NAME [KEY…]",
@@ -111,12 +112,12 @@ func (d *dial) topicConfig() *cobra.Command {
 Without keys, only non-default configs are shown; --all shows every config.`,
 		Args: atLeast("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				configs, err := c.TopicConfigs(ctx, args[0], args[1:]...)
 				if err != nil {
 					return topicResource.explain(ctx, c, args[0], err)
 				}
-				return d.printConfigs(cmd.OutOrStdout(), configs, all || len(args) > 1)
+				return printConfigs(env, cmd.OutOrStdout(), configs, all || len(args) > 1)
 			})
 		},
 	}
@@ -125,14 +126,14 @@ Without keys, only non-default configs are shown; --all shows every config.`,
 }
 
 // printConfigs prints configs, including defaults if all is set.
-func (d *dial) printConfigs(w writer, configs []admin.Config, all bool) error {
+func printConfigs(env *Env, w io.Writer, configs []admin.Config, all bool) error {
 	shown := []admin.Config{}
 	for _, c := range configs {
 		if all || c.IsSet {
 			shown = append(shown, c)
 		}
 	}
-	return d.print(w, shown, func(w writer) error {
+	return env.print(w, shown, func(w io.Writer) error {
 		table := newTable(w, "CONFIG", "VALUE", "SOURCE", "DEFAULT", "READABLE")
 		for _, c := range shown {
 			table.row(c.Name, untruncated(valueOf(c.Value)), c.Source, untruncated(valueOf(c.Default)),
@@ -154,7 +155,7 @@ func valueOf(s *string) string {
 func atLeast(description string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			return fmt.Errorf("%w: %s takes %s", errUsage, cmd.CommandPath(), description)
+			return fmt.Errorf("%w: %s takes %s", admin.ErrUsage, cmd.CommandPath(), description)
 		}
 		return nil
 	}

@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
@@ -32,10 +34,10 @@ with tracing enabled add send and consume durations. Exit status 1 means that no
 		Args:    exactly("a key or an id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if t.options.Max < 1 {
-				return fmt.Errorf("%w: --limit is %d, must be positive", errUsage, t.options.Max)
+				return fmt.Errorf("%w: --limit is %d, must be positive", admin.ErrUsage, t.options.Max)
 			}
 			if args[0] == "" {
-				return fmt.Errorf("%w: the key is empty", errUsage)
+				return fmt.Errorf("%w: the key is empty", admin.ErrUsage)
 			}
 			_, stop := startActivity(cmd, "searching")
 			defer stop()
@@ -50,7 +52,7 @@ with tracing enabled add send and consume durations. Exit status 1 means that no
 			if err != nil {
 				return err
 			}
-			return t.print(cmd.OutOrStdout(), admin.ShowTraces(traces), func(w writer) error {
+			return t.print(cmd.OutOrStdout(), admin.ShowTraces(traces), func(w io.Writer) error {
 				return writeTraces(w, traces)
 			})
 		},
@@ -63,7 +65,7 @@ with tracing enabled add send and consume durations. Exit status 1 means that no
 	return cmd
 }
 
-func writeTraces(w writer, traces []client.Trace) error {
+func writeTraces(w io.Writer, traces []client.Trace) error {
 	for i := range traces {
 		s := &traces[i]
 		if i > 0 {
@@ -72,7 +74,7 @@ func writeTraces(w writer, traces []client.Trace) error {
 		title := "message not stored in the cluster"
 		if m := s.Message; m != nil {
 			title = fmt.Sprintf("%s partition %d%s   %s", m.Topic, m.Partition, keysAndTag(m, nil),
-				count(len(m.Body), "byte"))
+				text.Count(len(m.Body), "byte"))
 		}
 		if _, err := fmt.Fprintln(w, title); err != nil {
 			return err
@@ -110,7 +112,7 @@ func behind(messages int64) string {
 	if messages == 0 {
 		return ""
 	}
-	return count(int(messages), "message") + " behind"
+	return text.Count(int(messages), "message") + " behind"
 }
 
 // aboutStep formats the group, location, client and outcome of a step.
@@ -126,7 +128,7 @@ func aboutStep(s *client.Step) string {
 		about = append(about, "at "+s.Client)
 	}
 	if s.Retries > 0 {
-		about = append(about, "after "+count(int(s.Retries), "failure"))
+		about = append(about, "after "+text.Count(int(s.Retries), "failure"))
 	}
 	if s.TookMS > 0 {
 		about = append(about, "took "+(time.Duration(s.TookMS)*time.Millisecond).String())

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,15 +13,14 @@ import (
 )
 
 // txnCommands holds the state shared by the txn subcommands.
-type txnCommands struct{ delayCommands }
+type txnCommands struct{ *Env }
 
 func newTxn() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "txn",
 		Short: "List and resolve open transactions of either protocol",
 	}
-	v := &txnCommands{}
-	v.flags(cmd)
+	v := &txnCommands{newEnv(cmd)}
 	cmd.AddCommand(v.list(), v.resolve(), v.describe(), v.abort())
 	return cmd
 }
@@ -37,7 +37,7 @@ func (v *txnCommands) list() *cobra.Command {
 		Example: "  duolog txn list --group order-service",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return v.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return v.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				waiting, err := admin.HalfMessages(ctx, c, group, limit)
 				if err != nil {
 					return err
@@ -48,7 +48,7 @@ func (v *txnCommands) list() *cobra.Command {
 						return err
 					}
 				}
-				return v.print(cmd.OutOrStdout(), rowsOf(waiting, open), func(w writer) error {
+				return v.print(cmd.OutOrStdout(), rowsOf(waiting, open), func(w io.Writer) error {
 					if err := printPrepared(w, waiting, time.Now()); err != nil || len(open) == 0 {
 						return err
 					}
@@ -77,7 +77,7 @@ func rowsOf(waiting []admin.HalfMessage, open []admin.Transaction) []any {
 	return rows
 }
 
-func printPrepared(w writer, waiting []admin.HalfMessage, now time.Time) error {
+func printPrepared(w io.Writer, waiting []admin.HalfMessage, now time.Time) error {
 	t := newTable(w, "POSITION", "AGE", "CHECKS", "TOPIC", "PARTITION", "BYTES", "KEYS", "PRODUCER GROUP")
 	for i := range waiting {
 		h := &waiting[i]
@@ -98,9 +98,9 @@ func (v *txnCommands) resolve() *cobra.Command {
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, positions []string) error {
 			if commit == rollback {
-				return fmt.Errorf("%w: specify either --commit or --rollback", errUsage)
+				return fmt.Errorf("%w: specify either --commit or --rollback", admin.ErrUsage)
 			}
-			return v.call(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return v.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				for _, position := range positions {
 					if err := v.decide(ctx, cmd.OutOrStdout(), c, position, commit); err != nil {
 						return err
@@ -117,7 +117,7 @@ func (v *txnCommands) resolve() *cobra.Command {
 
 // decide commits or rolls back one message and prints the result.
 func (v *txnCommands) decide(
-	ctx context.Context, w writer, c *rocketclient.Client, position string, commit bool,
+	ctx context.Context, w io.Writer, c *rocketclient.Client, position string, commit bool,
 ) error {
 	topic, err := admin.Resolve(ctx, c, position, commit)
 	if err != nil {

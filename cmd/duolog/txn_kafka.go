@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 
 // openTransactions returns the Kafka transactions in progress, or none if the node has no Kafka listener.
 func (v *txnCommands) openTransactions(cmd *cobra.Command) (open []admin.Transaction, err error) {
-	err = v.dial.call(cmd, func(ctx context.Context, c *admin.Client) error {
+	err = v.call(cmd, func(ctx context.Context, c *admin.Client) error {
 		open, err = c.OpenTransactions(ctx)
 		return err
 	})
@@ -26,7 +27,7 @@ func (v *txnCommands) openTransactions(cmd *cobra.Command) (open []admin.Transac
 	return open, err
 }
 
-func printTransactions(w writer, all []admin.Transaction, now time.Time) error {
+func printTransactions(w io.Writer, all []admin.Transaction, now time.Time) error {
 	t := newTable(w, "TRANSACTIONAL ID", "STATE", "AGE", "TIMEOUT", "PRODUCER", "COORDINATOR", "PARTITIONS")
 	for _, x := range all {
 		age := "-"
@@ -61,12 +62,12 @@ func (v *txnCommands) describe() *cobra.Command {
 		Short:   "Describe Kafka transactional ids; all by default",
 		Example: "  duolog txn describe payments-1",
 		RunE: func(cmd *cobra.Command, ids []string) error {
-			return v.dial.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return v.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				all, err := c.Transactions(ctx, ids...)
 				if err != nil {
 					return err
 				}
-				return v.print(cmd.OutOrStdout(), all, func(w writer) error {
+				return v.print(cmd.OutOrStdout(), all, func(w io.Writer) error {
 					return printTransactions(w, all, time.Now())
 				})
 			})
@@ -83,13 +84,13 @@ func (v *txnCommands) abort() *cobra.Command {
 		Example: "  duolog txn abort payments-1",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, ids []string) error {
-			return v.dial.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return v.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				for _, id := range ids {
 					if err := c.AbortTransaction(ctx, id); err != nil {
 						return err
 					}
 					err := v.print(cmd.OutOrStdout(), map[string]string{"transactionalId": id, "decision": "aborted"},
-						func(w writer) error {
+						func(w io.Writer) error {
 							_, err := fmt.Fprintf(w, "aborted %s\n", id)
 							return err
 						})

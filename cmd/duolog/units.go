@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/config"
 )
 
@@ -159,7 +160,7 @@ func configValues(args []string) (map[string]string, error) {
 	configs, err := keyValues(args)
 	for name, value := range configs {
 		if configs[name], err = plainNumber(name, value); err != nil {
-			return nil, fmt.Errorf("%w: invalid value %q for %s: %w", errUsage, value, name, err)
+			return nil, fmt.Errorf("%w: invalid value %q for %s: %w", admin.ErrUsage, value, name, err)
 		}
 	}
 	return configs, err

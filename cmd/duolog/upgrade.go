@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strconv"
 	"time"
 
@@ -21,53 +22,53 @@ func newUpgrade() *cobra.Command {
 			"previous release. Finalizing enables the new features and rules out a rollback. By default it happens " +
 			"24 hours after the last node was upgraded; see upgrade.finalize.delay.ms.",
 	}
-	d := newDial(cmd)
-	cmd.AddCommand(d.upgradeStatus(), d.upgradeFinalize())
+	env := newEnv(cmd)
+	cmd.AddCommand(newUpgradeStatus(env), newUpgradeFinalize(env))
 	return cmd
 }
 
-func (d *dial) upgradeStatus() *cobra.Command {
+func newUpgradeStatus(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "status",
 		Short:   "Show the feature level, the versions of the nodes, and whether a rollback is possible",
 		Example: "  duolog upgrade status",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				status, err := c.UpgradeStatus(ctx)
 				if err != nil {
 					return fmt.Errorf("reading the upgrade status: %w", err)
 				}
-				return d.print(cmd.OutOrStdout(), status, func(w writer) error { return printUpgrade(w, status) })
+				return env.print(cmd.OutOrStdout(), status, func(w io.Writer) error { return printUpgrade(w, status) })
 			})
 		},
 	}
 }
 
-func (d *dial) upgradeFinalize() *cobra.Command {
+func newUpgradeFinalize(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "finalize",
 		Short:   "Raise the feature level, which enables new features and rules out a rollback",
 		Example: "  duolog upgrade finalize",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				before, after, err := c.FinalizeUpgrade(ctx)
 				if err != nil {
 					return err
 				}
 				if before.State == upgrade.Finalized {
-					return d.printf(cmd.OutOrStdout(), after, "already finalized at feature level %d",
+					return env.printf(cmd.OutOrStdout(), after, "already finalized at feature level %d",
 						after.FeatureLevel)
 				}
-				return d.printf(cmd.OutOrStdout(), after, "upgrade finalized: feature level raised from %d to %d",
+				return env.printf(cmd.OutOrStdout(), after, "upgrade finalized: feature level raised from %d to %d",
 					before.FeatureLevel, after.FeatureLevel)
 			})
 		},
 	}
 }
 
-func printUpgrade(w writer, s *upgrade.Status) error {
+func printUpgrade(w io.Writer, s *upgrade.Status) error {
 	fmt.Fprintln(w, summarizeUpgrade(s))
 	if s.State != upgrade.Finalized {
 		fmt.Fprintln(w, nextUpgradeStep(s))

@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
 )
 
@@ -35,10 +37,11 @@ func isCommandGroup(cmd *cobra.Command) bool {
 
 // wrongArguments converts cobra's argument error into a usage error.
 func wrongArguments(cmd *cobra.Command, args []string, err error) error {
-	if err == nil || errors.Is(err, errUsage) {
+	if err == nil || errors.Is(err, admin.ErrUsage) {
 		return err
 	}
-	return fmt.Errorf("%w: %s does not take %s; %s", errUsage, cmd.CommandPath(), count(len(args), "argument"),
+	return fmt.Errorf("%w: %s does not take %s; %s", admin.ErrUsage, cmd.CommandPath(),
+		text.Count(len(args), "argument"),
 		cmd.UseLine())
 }
 
@@ -47,11 +50,11 @@ func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	if old, ok := mqadminCommands[args[0]]; ok && !cmd.HasParent() {
+	if words, ok := mqadminEquivalent(args[0]); ok && !cmd.HasParent() {
 		return fmt.Errorf("%w: the equivalent of mqadmin's %s is duolog %s; duolog mqadmin accepts the original syntax",
-			errUsage, args[0], firstWords(old.template))
+			admin.ErrUsage, args[0], words)
 	}
-	unknown := fmt.Errorf("%w: unknown command %s %s", errUsage, cmd.CommandPath(), args[0])
+	unknown := fmt.Errorf("%w: unknown command %s %s", admin.ErrUsage, cmd.CommandPath(), args[0])
 	if hint, ok := commandHints[cmd.CommandPath()+" "+args[0]]; ok {
 		return fmt.Errorf("%w; %s", unknown, hint)
 	}
@@ -106,20 +109,13 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 	}
 	if found := unknownFlag.FindStringSubmatch(err.Error()); found != nil {
 		if how := flagHint(cmd, found[1]+found[2]); how != "" {
-			return fmt.Errorf("%w: %w; %s", errUsage, err, how)
+			return fmt.Errorf("%w: %w; %s", admin.ErrUsage, err, how)
 		}
 		var names []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 		if near := config.Nearest(found[1], names); near != "" {
-			return fmt.Errorf("%w: %w; did you mean --%s?", errUsage, err, near)
+			return fmt.Errorf("%w: %w; did you mean --%s?", admin.ErrUsage, err, near)
 		}
 	}
-	return fmt.Errorf("%w: %w (see %s --help)", errUsage, err, cmd.CommandPath())
-}
-
-// firstWords returns a command line without its arguments and flags.
-func firstWords(line string) string {
-	before, _, _ := strings.Cut(line, " {")
-	before, _, _ = strings.Cut(before, " --")
-	return before
+	return fmt.Errorf("%w: %w (see %s --help)", admin.ErrUsage, err, cmd.CommandPath())
 }

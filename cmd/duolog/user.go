@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,12 +25,12 @@ kafka-configs.sh --entity-type users manages the same users.`,
 		Example: `  duolog user add alice
   duolog user add billing --password-file billing.password`,
 	}
-	d := newDial(cmd)
-	cmd.AddCommand(d.addUser(), d.listUsers(), d.withCompletion(d.removeUser(), userNames))
+	env := newEnv(cmd)
+	cmd.AddCommand(newUserAdd(env), newUserList(env), env.withCompletion(newUserRemove(env), userNames))
 	return cmd
 }
 
-func (d *dial) addUser() *cobra.Command {
+func newUserAdd(env *Env) *cobra.Command {
 	var file string
 	var iterations int32
 	var signs bool
@@ -50,7 +51,7 @@ from rocketmq.password.key.file.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name, result := args[0], map[string]string{"user": args[0]}
 			if iterations < scram.MinIterations || iterations > scram.MaxIterations {
-				return fmt.Errorf("%w: --iterations is %d, must be from %d to %d", errUsage, iterations,
+				return fmt.Errorf("%w: --iterations is %d, must be from %d to %d", admin.ErrUsage, iterations,
 					scram.MinIterations, scram.MaxIterations)
 			}
 			password := rand.Text()
@@ -64,12 +65,13 @@ from rocketmq.password.key.file.`,
 			}
 			if signs && cmd.Flags().Changed("iterations") {
 				return fmt.Errorf(
-					"%w: --iterations cannot be combined with --rocketmq, which stores the password itself", errUsage)
+					"%w: --iterations cannot be combined with --rocketmq, which stores the password itself",
+					admin.ErrUsage)
 			}
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				err := error(nil)
 				if signs {
-					err = admin.StoreSigningPassword(ctx, d.connectRocketMQ, name, password)
+					err = admin.StoreSigningPassword(ctx, env.connectRocketMQ, name, password)
 				} else {
 					err = c.SetPassword(ctx, name, password, iterations)
 				}
@@ -77,10 +79,11 @@ from rocketmq.password.key.file.`,
 					return fmt.Errorf("user %q: %w", name, err)
 				}
 				if file != "" {
-					return d.printf(cmd.OutOrStdout(), result, "set the password of user %s from %s", text.Name(name),
+					return env.printf(cmd.OutOrStdout(), result, "set the password of user %s from %s", text.Name(name),
 						text.Name(file))
 				}
-				return d.printf(cmd.OutOrStdout(), result, "user %s has the password %s, which will not be shown again",
+				return env.printf(cmd.OutOrStdout(), result,
+					"user %s has the password %s, which will not be shown again",
 					text.Name(name), password)
 			})
 		},
@@ -92,23 +95,23 @@ from rocketmq.password.key.file.`,
 	return cmd
 }
 
-func (d *dial) listUsers() *cobra.Command {
+func newUserList(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "List all users, and show which are disabled",
 		Example: "  duolog user list",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return d.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
 				users, err := c.Users(ctx)
 				if err != nil {
 					return err
 				}
-				if err := admin.MarkDisabled(ctx, d.connectRocketMQ, users); err != nil { // such as with Apache Kafka
+				if err := admin.MarkDisabled(ctx, env.connectRocketMQ, users); err != nil { // such as with Apache Kafka
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning: cannot determine which users are disabled: "+
 						text.Message(err.Error()))
 				}
-				return d.print(cmd.OutOrStdout(), users, func(w writer) error {
+				return env.print(cmd.OutOrStdout(), users, func(w io.Writer) error {
 					table := newTable(w, "USER", "MECHANISMS", "STATUS")
 					for _, u := range users {
 						var names []string
@@ -130,9 +133,9 @@ func (d *dial) listUsers() *cobra.Command {
 
 var userResource = resource{"user", admin.ErrNoUser, userNames}
 
-func (d *dial) removeUser() *cobra.Command {
+func newUserRemove(env *Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "remove NAME…", Short: "Remove users", Example: "  duolog user remove alice"}
-	return d.each(cmd, userResource.forChanging(cmd), reporting("removed", (*admin.Client).RemoveUser))
+	return env.each(cmd, userResource.forChanging(cmd), reporting("removed", (*admin.Client).RemoveUser))
 }
 
 func userNames(ctx context.Context, c *admin.Client) (names []string, err error) {

@@ -87,12 +87,12 @@ func TestUserCommands(t *testing.T) {
 
 // A password may come from a pipe, and commands connect more than once.
 func TestPasswordIsReadOnce(t *testing.T) {
-	s := securityFlags{options: connectionOptions{
+	o := connectionOptions{
 		"login": "alice", "login-mechanism": "PLAIN", "login-password-file": filepath.Join(t.TempDir(), "password"),
-	}}
+	}
 	for _, content := range []string{"pencil", ""} {
-		must.OK(t, os.WriteFile(s.options["login-password-file"], []byte(content), 0o600))
-		if got, err := s.security(); err != nil || got.Password != "pencil" {
+		must.OK(t, os.WriteFile(o["login-password-file"], []byte(content), 0o600))
+		if got, err := o.security(); err != nil || got.Password != "pencil" {
 			t.Fatal(got, err)
 		}
 	}
