@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/kraft/image"
 )
 
@@ -28,12 +30,12 @@ ACLs are enforced only if authorizer.class.name is set on the nodes.`,
   duolog acl add billing read 'group:billing*'
   duolog acl explain billing write topic:orders`,
 	}
-	env := newEnv(cmd)
+	env := cli.NewEnv(cmd)
 	cmd.AddCommand(newACLAdd(env), newACLList(env), newACLRemove(env), newACLExplain(env), newACLImport(env))
 	return cmd
 }
 
-func newACLAdd(env *Env) *cobra.Command {
+func newACLAdd(env *cli.Env) *cobra.Command {
 	var deny bool
 	var host string
 	cmd := &cobra.Command{
@@ -44,7 +46,7 @@ func newACLAdd(env *Env) *cobra.Command {
   duolog acl add mallory all 'topic:*' --deny`,
 		Args: cobra.ExactArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				rules, err := c.AddRules(ctx, args[0], args[1], args[2], host, deny)
 				if err != nil {
 					return err
@@ -59,21 +61,21 @@ func newACLAdd(env *Env) *cobra.Command {
 	return cmd
 }
 
-func printACLs(env *Env, w io.Writer, rows []admin.Rule) error {
-	return env.print(w, rows, func(w io.Writer) error {
-		table := newTable(w, "USER", "ALLOWED", "ACTION", "RESOURCE", "HOST")
+func printACLs(env *cli.Env, w io.Writer, rows []admin.Rule) error {
+	return env.Print(w, rows, func(w io.Writer) error {
+		table := output.NewTable(w, "USER", "ALLOWED", "ACTION", "RESOURCE", "HOST")
 		for _, r := range rows {
 			may := "yes"
 			if r.Permission == image.Deny.String() {
 				may = "no"
 			}
-			table.row(strings.TrimPrefix(r.Principal, "User:"), may, r.Operation, r.Resource, r.Host)
+			table.Row(strings.TrimPrefix(r.Principal, "User:"), may, r.Operation, r.Resource, r.Host)
 		}
-		return table.flush()
+		return table.Flush()
 	})
 }
 
-func newACLList(env *Env) *cobra.Command {
+func newACLList(env *cli.Env) *cobra.Command {
 	var user, about string
 	cmd := &cobra.Command{
 		Use:     "list",
@@ -81,7 +83,7 @@ func newACLList(env *Env) *cobra.Command {
 		Example: "  duolog acl list --user billing\n  duolog acl list --about topic:orders",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				rules, err := c.Rules(ctx, user, about)
 				if err != nil {
 					return err
@@ -95,7 +97,7 @@ func newACLList(env *Env) *cobra.Command {
 	return cmd
 }
 
-func newACLRemove(env *Env) *cobra.Command {
+func newACLRemove(env *cli.Env) *cobra.Command {
 	var host, permission string
 	cmd := &cobra.Command{
 		Use:     "remove USER [ACTION [RESOURCE]]",
@@ -107,7 +109,7 @@ func newACLRemove(env *Env) *cobra.Command {
 				return fmt.Errorf("%w: empty argument", admin.ErrUsage)
 			}
 			args = append(args, "", "")
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				rules, err := c.RemoveRules(ctx, admin.Rule{
 					Principal: args[0], Operation: args[1], Resource: args[2], Host: host, Permission: permission,
 				})
@@ -123,7 +125,7 @@ func newACLRemove(env *Env) *cobra.Command {
 	return cmd
 }
 
-func newACLExplain(env *Env) *cobra.Command {
+func newACLExplain(env *cli.Env) *cobra.Command {
 	var from string
 	cmd := &cobra.Command{
 		Use:     "explain USER ACTION RESOURCE",
@@ -131,10 +133,10 @@ func newACLExplain(env *Env) *cobra.Command {
 		Example: "  duolog acl explain billing write topic:orders",
 		Args:    cobra.ExactArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				is, err := c.Explain(ctx, args[0], args[1], args[2], from)
 				if admin.Kind(err) == admin.ErrForbidden { // the usual hint would suggest this command again
-					return reword("reading the ACLs requires describe and describe-configs on the cluster; "+
+					return output.Reword("reading the ACLs requires describe and describe-configs on the cluster; "+
 						"ask an administrator to run this command with their login", err)
 				}
 				if err != nil {
@@ -144,7 +146,7 @@ func newACLExplain(env *Env) *cobra.Command {
 				if !is.Allowed {
 					may = "may not"
 				}
-				return env.printf(cmd.OutOrStdout(), is, "%s %s %s %s: %s", is.Principal, may,
+				return env.Printf(cmd.OutOrStdout(), is, "%s %s %s %s: %s", is.Principal, may,
 					strings.ToLower(is.Operation), is.Resource, is.Reason)
 			})
 		},

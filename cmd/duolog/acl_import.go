@@ -9,6 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/input"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/plainacl"
 	"github.com/duolog/duolog/internal/text"
 )
 
@@ -28,7 +32,7 @@ type importedAccount struct {
 	Action string `json:"action"` // create, overwrite or skip
 }
 
-func newACLImport(env *Env) *cobra.Command {
+func newACLImport(env *cli.Env) *cobra.Command {
 	var overwrite, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "import FILE…",
@@ -45,30 +49,30 @@ machine or with TLS.`,
   duolog acl import conf/plain_acl.yml conf/acl/*.yml`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, files []string) error {
-			parsed := plainACL{warnings: []string{}}
+			parsed := plainacl.Parser{Warnings: []string{}}
 			for _, file := range files {
-				in, err := readInput(cmd.InOrStdin(), file, maxACLBytes)
+				in, err := input.Read(cmd.InOrStdin(), file, maxACLBytes)
 				if err != nil {
 					return err
 				}
-				if err := parsed.parse(in); err != nil {
+				if err := parsed.Parse(in); err != nil {
 					return err
 				}
 			}
-			result := importResult{Warnings: parsed.warnings, DryRun: dryRun}
-			if err := env.call(cmd, func(ctx context.Context, c *admin.Client) error {
-				existing, err := userNames(ctx, c)
-				result.plan(parsed.accounts, existing, overwrite)
+			result := importResult{Warnings: parsed.Warnings, DryRun: dryRun}
+			if err := env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
+				existing, err := cli.UserNames(ctx, c)
+				result.plan(parsed.Accounts, existing, overwrite)
 				return err
 			}); err != nil {
 				return err
 			}
 			if !dryRun {
-				if err := storeAccounts(cmd.Context(), env, parsed.accounts, result.Accounts); err != nil {
+				if err := storeAccounts(cmd.Context(), env, parsed.Accounts, result.Accounts); err != nil {
 					return err
 				}
 			}
-			return env.print(cmd.OutOrStdout(), result, result.write)
+			return env.Print(cmd.OutOrStdout(), result, result.write)
 		},
 	}
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false,
@@ -95,10 +99,10 @@ func (r *importResult) plan(accounts []admin.Account, existing []string, overwri
 }
 
 // storeAccounts executes a plan. Each account has its own timeout, because a file can have thousands.
-func storeAccounts(ctx context.Context, env *Env, accounts []admin.Account, plan []importedAccount) error {
-	connecting, cancel := context.WithTimeout(ctx, clientTimeout)
+func storeAccounts(ctx context.Context, env *cli.Env, accounts []admin.Account, plan []importedAccount) error {
+	connecting, cancel := context.WithTimeout(ctx, cli.Timeout)
 	defer cancel()
-	c, err := env.connectRocketMQ(connecting)
+	c, err := env.ConnectRocketMQ(connecting)
 	if err != nil {
 		return err
 	}
@@ -107,7 +111,7 @@ func storeAccounts(ctx context.Context, env *Env, accounts []admin.Account, plan
 		if plan[i].Action == skipAccount {
 			continue
 		}
-		storing, cancel := context.WithTimeout(ctx, clientTimeout)
+		storing, cancel := context.WithTimeout(ctx, cli.Timeout)
 		err := admin.StoreAccount(storing, c, &accounts[i])
 		cancel()
 		if err != nil {
@@ -119,11 +123,11 @@ func storeAccounts(ctx context.Context, env *Env, accounts []admin.Account, plan
 }
 
 func (r importResult) write(w io.Writer) error {
-	table := newTable(w, "USER", "ADMIN", "ACTION")
+	table := output.NewTable(w, "USER", "ADMIN", "ACTION")
 	for _, a := range r.Accounts {
-		table.row(a.User, a.Admin, a.Action)
+		table.Row(a.User, a.Admin, a.Action)
 	}
-	err := table.flush()
+	err := table.Flush()
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(w, "warning: "+text.Escape(warning))
 	}

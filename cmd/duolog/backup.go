@@ -11,13 +11,15 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/backups"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 )
 
 // backup holds the state of one run of duolog backup.
 type backup struct {
-	Env
+	cli.Env
 	place    backupPlace
 	progress backupProgress
 	check    checkLevel
@@ -67,14 +69,14 @@ directory. The cluster keeps them for remote.backup.retention.ms, --keep or --ho
 		Example: `  duolog backup /backups/orders
   duolog backup /backups/orders --bootstrap broker.example:10911 --rate-limit 50MiB -o json
   duolog backup s3://backups/orders --s3-endpoint http://127.0.0.1:9000 --keep 168h`,
-		Args: exactly("the directory for backups"),
+		Args: cli.Exactly("the directory for backups"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			defer b.place.close()
 			return b.run(cmd, args[0])
 		},
 	}
 	f := cmd.Flags()
-	b.addFlags(f)
+	b.AddFlags(f)
 	b.place.addFlags(cmd)
 	b.check.addFlag(cmd, backups.CheckAuto)
 	f.StringVar(&b.place.s3.Encryption, "s3-sse", "none",
@@ -100,8 +102,8 @@ func (b *backup) run(cmd *cobra.Command, location string) error {
 	if b.keep < 0 || b.hold < 0 {
 		return fmt.Errorf("%w: --keep and --hold must not be negative", admin.ErrUsage)
 	}
-	if isTerminal(cmd.ErrOrStderr()) && b.progress.every > 0 {
-		line, stop := startActivity(cmd, "preparing the backup")
+	if output.IsTerminal(cmd.ErrOrStderr()) && b.progress.every > 0 {
+		line, stop := output.StartActivity(cmd, "preparing the backup")
 		defer stop()
 		b.progress.line, b.progress.every = line, min(b.progress.every, time.Second/2)
 	}
@@ -141,9 +143,9 @@ func (b *backup) run(cmd *cobra.Command, location string) error {
 		made.HeldUntil = m.Store.HeldUntil
 		tiered += "; the cluster keeps them until " + made.HeldUntil.Local().Format(time.DateTime)
 	}
-	return b.printf(cmd.OutOrStdout(), made, "%s: %s, %s of them new%s",
-		text.Escape(strings.TrimSpace(made.Directory+" "+made.ID)), size(made.Bytes),
-		size(min(made.Copied, made.Bytes)), tiered)
+	return b.Printf(cmd.OutOrStdout(), made, "%s: %s, %s of them new%s",
+		text.Escape(strings.TrimSpace(made.Directory+" "+made.ID)), output.Size(made.Bytes),
+		output.Size(min(made.Copied, made.Bytes)), tiered)
 }
 
 // take takes the backup and, in a bucket, deletes the expired ones. See backups.Job.Run for the results.
@@ -195,17 +197,4 @@ func (b *backup) prune(ctx context.Context, newest *backups.Manifest) (err error
 		return nil
 	}
 	return err
-}
-
-// size formats a byte count in human-readable units.
-func size(n int64) string {
-	for _, unit := range []struct {
-		name  string
-		bytes int64
-	}{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}} {
-		if n >= unit.bytes {
-			return fmt.Sprintf("%.1f %s", float64(n)/float64(unit.bytes), unit.name)
-		}
-	}
-	return text.Count(int(n), "byte")
 }

@@ -9,11 +9,12 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/backups"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 )
 
 func newBackupDelete() *cobra.Command {
-	out, place := &Printer{}, &backupPlace{}
+	out, place := &output.Printer{}, &backupPlace{}
 	cmd := &cobra.Command{
 		Use:   "delete s3://BUCKET/PREFIX|STORE ID...",
 		Short: "Delete backups from a bucket",
@@ -30,11 +31,11 @@ The ids are in the output of duolog restore --list. To delete a backup in a plai
 			if err != nil {
 				return err
 			}
-			return out.printf(cmd.OutOrStdout(), map[string][]string{"deleted": ids}, "deleted %s",
+			return out.Printf(cmd.OutOrStdout(), map[string][]string{"deleted": ids}, "deleted %s",
 				text.Escape(strings.Join(ids, ", ")))
 		},
 	}
-	out.addOutputFlag(cmd.Flags())
+	out.AddOutputFlag(cmd.Flags())
 	place.addReadFlags(cmd)
 	return cmd
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/duolog/duolog/broker/backups"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/dial"
 	"github.com/duolog/duolog/internal/hostport"
 	"github.com/duolog/duolog/protocol/remoting"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
@@ -17,42 +19,42 @@ import (
 // another node. This also works with builds before 0.1.0, and when the first node is down.
 
 func (b *backup) connectNode(ctx context.Context, address string) (*rocketclient.Client, error) {
-	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cli.Timeout)
 	defer cancel()
 	d := b.Dialer
-	d.bootstrap = address
-	return d.connectRocketMQ(ctx)
+	d.Bootstrap = address
+	return d.ConnectRocketMQ(ctx)
 }
 
 // findNodes lists the nodes to try, the bootstrap node first. If the cluster returns no list, only the --bootstrap
 // addresses are used.
 func (b *backup) findNodes(ctx context.Context) (nodes []backups.Node, err error) {
-	given := hostport.List(b.bootstrap)
-	b.bootstrap = reachable(ctx, b.bootstrap)
-	first, err := b.connectNode(ctx, b.bootstrap)
+	given := hostport.List(b.Bootstrap)
+	b.Bootstrap = dial.Reachable(ctx, b.Bootstrap)
+	first, err := b.connectNode(ctx, b.Bootstrap)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = first.Close() }() // read-only
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, dial.ProbeTimeout)
 	defer cancel()
 	ids := map[string]int32{}
 	var found []string
 	d := b.Dialer
-	if c, err := d.connect(ctx); err == nil {
+	if c, err := d.Connect(ctx); err == nil {
 		members, _ := c.Members(ctx)
 		c.Close()
 		for _, m := range members.Brokers {
 			ids[m.Address] = m.ID
-			if m.Address == d.bootstrap {
-				ids[b.bootstrap] = m.ID
+			if m.Address == d.Bootstrap {
+				ids[b.Bootstrap] = m.ID
 			} else {
 				found = append(found, m.Address)
 			}
 		}
 		if len(members.Brokers) == 1 && len(given) == 1 { // its advertised address is the same node
 			found = nil
-			ids[b.bootstrap] = members.Brokers[0].ID
+			ids[b.Bootstrap] = members.Brokers[0].ID
 		}
 	}
 	if len(ids) == 0 {
@@ -62,7 +64,7 @@ func (b *backup) findNodes(ctx context.Context) (nodes []backups.Node, err error
 		}
 	}
 	seen := map[string]bool{"": true}
-	for _, address := range slices.Concat([]string{b.bootstrap}, found, given) {
+	for _, address := range slices.Concat([]string{b.Bootstrap}, found, given) {
 		if seen[address] {
 			continue
 		}
@@ -113,7 +115,7 @@ func (c nodeConnection) ReadBackup(ctx context.Context, log, id, file string, of
 	if bytes > 0 {
 		request = request.IntField("offset", offset).IntField("bytes", int64(bytes))
 	}
-	limited, cancel := context.WithTimeout(ctx, clientTimeout)
+	limited, cancel := context.WithTimeout(ctx, cli.Timeout)
 	defer cancel()
 	response, err := c.Call(limited, request)
 	if err == nil {

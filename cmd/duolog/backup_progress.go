@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/backups"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/units"
 	"github.com/duolog/duolog/internal/text"
 )
 
@@ -17,10 +20,11 @@ import (
 type byteRate int64
 
 func (r *byteRate) String() string { return strconv.FormatInt(int64(*r), 10) }
-func (r *byteRate) Type() string   { return "bytes" }
+
+func (r *byteRate) Type() string { return "bytes" }
 
 func (r *byteRate) Set(value string) error {
-	n, err := parseBytes(strings.TrimSuffix(strings.ToLower(value), "/s"))
+	n, err := units.ParseBytes(strings.TrimSuffix(strings.ToLower(value), "/s"))
 	if err != nil {
 		return errors.New("expected bytes per second, such as 500KiB or 50MiB")
 	}
@@ -31,7 +35,7 @@ func (r *byteRate) Set(value string) error {
 // backupProgress rate-limits a backup and reports its progress.
 type backupProgress struct {
 	out   io.Writer
-	line  *activity // on a terminal, replaces the lines on out
+	line  *output.Activity // on a terminal, replaces the lines on out
 	every time.Duration
 	limit byteRate
 
@@ -54,8 +58,9 @@ func (p *backupProgress) report(state backups.Progress) {
 	done := min(state.Done, state.Total)
 	rate := float64(max(state.Copied-p.lastCopied, 0)) / max(now.Sub(p.lastReport), time.Millisecond).Seconds()
 	status := fmt.Sprintf("%s of %s (%d%%), %s/s, %s",
-		size(done), size(state.Total), 100*done/max(state.Total, 1), size(int64(rate)), text.Escape(state.Activity))
-	p.line.set("%s", status)
+		output.Size(done), output.Size(state.Total), 100*done/max(state.Total, 1), output.Size(int64(rate)),
+		text.Escape(state.Activity))
+	p.line.Set("%s", status)
 	if p.line == nil {
 		fmt.Fprintln(p.out, status)
 	}
@@ -74,17 +79,5 @@ func (p *backupProgress) throttle(ctx context.Context, wanted int64) (int64, err
 	if p.next.Before(time.Now()) {
 		p.next = time.Now()
 	}
-	return bytes, pause(ctx, time.Until(p.next))
-}
-
-// pause waits for d or until ctx is done.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return bytes, cli.Pause(ctx, time.Until(p.next))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/tiering"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/text"
 )
@@ -21,7 +22,8 @@ import (
 type checkLevel backups.Check
 
 func (c *checkLevel) String() string { return string(*c) }
-func (c *checkLevel) Type() string   { return "check" }
+
+func (c *checkLevel) Type() string { return "check" }
 
 func (c *checkLevel) Set(value string) error {
 	levels := []backups.Check{backups.CheckAuto, backups.CheckContents, backups.CheckSizes, backups.CheckNone}
@@ -114,9 +116,9 @@ func describeTiered(r *backups.TieredReport) string {
 	case r.Checked == backups.CheckNone:
 		return objects + " not checked"
 	case r.Included:
-		return fmt.Sprintf("%s (%s) included and verified", objects, size(r.Bytes))
+		return fmt.Sprintf("%s (%s) included and verified", objects, output.Size(r.Bytes))
 	case r.Checked == backups.CheckSizes:
-		return fmt.Sprintf("%s (%s) found, contents not read", objects, size(r.Bytes))
+		return fmt.Sprintf("%s (%s) found, contents not read", objects, output.Size(r.Bytes))
 	}
-	return fmt.Sprintf("%s (%s) verified", objects, size(r.Bytes))
+	return fmt.Sprintf("%s (%s) verified", objects, output.Size(r.Bytes))
 }

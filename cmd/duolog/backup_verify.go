@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/broker/backups"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft"
@@ -17,11 +19,11 @@ import (
 
 // backupVerifier holds the state of duolog backup verify.
 type backupVerifier struct {
-	Printer
+	output.Printer
 	place    backupPlace
 	tiered   tieredFlags
 	id       string
-	progress *activity
+	progress *output.Activity
 }
 
 // verifiedBackup is a row of duolog backup verify.
@@ -46,14 +48,14 @@ BACKUP is a backup, the parent directory of backups, or the directory of an obje
 read and verified, and so are the tiered objects that it refers to. Exit status 0 means that all are restorable.`,
 		Example: `  duolog backup verify /backups/orders
   duolog backup verify s3://backups/orders --backup latest --check-tiered sizes -o json`,
-		Args: exactly("a backup"),
+		Args: cli.Exactly("a backup"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			defer v.place.close()
 			return v.run(cmd, args[0])
 		},
 	}
 	cmd.Flags().StringVar(&v.id, "backup", "", `id of one backup, or "latest" (default: all)`)
-	v.addOutputFlag(cmd.Flags())
+	v.AddOutputFlag(cmd.Flags())
 	v.tiered.addFlags(cmd, backups.CheckContents)
 	v.place.addReadFlags(cmd)
 	return cmd
@@ -71,7 +73,7 @@ func (v *backupVerifier) run(cmd *cobra.Command, location string) error {
 		}
 		all = []backups.Backup{chosen}
 	}
-	progress, stop := startActivity(cmd, "verifying")
+	progress, stop := output.StartActivity(cmd, "verifying")
 	defer stop()
 	v.progress = progress
 	rows, failed := []*verifiedBackup{}, 0
@@ -88,7 +90,7 @@ func (v *backupVerifier) run(cmd *cobra.Command, location string) error {
 		}
 		rows = append(rows, row)
 	}
-	err = v.print(cmd.OutOrStdout(), rows, func(w io.Writer) error { return printVerified(w, rows) })
+	err = v.Print(cmd.OutOrStdout(), rows, func(w io.Writer) error { return printVerified(w, rows) })
 	if err == nil && failed > 0 {
 		err = fmt.Errorf("%d of %s cannot be restored in full", failed, text.Count(len(rows), "backup"))
 	}
@@ -107,7 +109,7 @@ func (v *backupVerifier) verify(ctx context.Context, b backups.Backup) (*verifie
 	done := int64(0)
 	advance := func(bytes int64) {
 		done += bytes
-		v.progress.set("%s: %s verified", b.ID, size(done))
+		v.progress.Set("%s: %s verified", b.ID, output.Size(done))
 	}
 	contents, err := v.place.target.Open(ctx, b)
 	if backups.IsOutage(err) {
@@ -166,7 +168,7 @@ func printVerified(w io.Writer, rows []*verifiedBackup) error {
 	for _, row := range rows {
 		verdict := "NOT restorable"
 		if row.Restorable {
-			verdict = "restorable, " + size(row.Bytes)
+			verdict = "restorable, " + output.Size(row.Bytes)
 		}
 		if row.Restorable && row.Tiered != nil {
 			verdict += ", " + describeTiered(row.Tiered)

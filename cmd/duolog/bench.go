@@ -14,6 +14,10 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/dial"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/resources"
 	"github.com/duolog/duolog/cmd/duolog/workload"
 	"github.com/duolog/duolog/protocol/wire"
 )
@@ -24,7 +28,7 @@ type benchFlags struct {
 	protocol string
 	quiet    bool
 	mqtt     *benchMQTTFlags // nil unless the workload is for MQTT
-	env      Env
+	env      cli.Env
 }
 
 func newBench() *cobra.Command {
@@ -46,7 +50,7 @@ func (b *benchFlags) command(
 ) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVarP(&b.protocol, "protocol", "p", "kafka", "kafka or rocketmq")
-	f.StringVarP(&b.Address, "bootstrap", "b", "", bootstrapUsage+localByDefault)
+	f.StringVarP(&b.Address, "bootstrap", "b", "", cli.BootstrapUsage+cli.LocalByDefault)
 	f.StringVar(&b.Topic, "topic", "bench", "topic name")
 	f.IntVar(&b.Topics, "topics", 1, "number of topics, named bench-0, bench-1 and so on")
 	f.IntVar(&b.Queues, "partitions", 4, "partitions (queues) per created topic")
@@ -58,8 +62,8 @@ func (b *benchFlags) finishCommand(
 	cmd *cobra.Command, make func(context.Context, workload.Options, *workload.Progress) (workload.Result, error),
 ) *cobra.Command {
 	f := cmd.Flags()
-	b.env.addSecurity(f)
-	b.env.addOutputFlag(f)
+	b.env.AddSecurityFlags(f)
+	b.env.AddOutputFlag(f)
 	f.BoolVar(&b.quiet, "quiet", false, "do not show progress")
 	cmd.Args, cmd.RunE = cobra.NoArgs, b.run(make)
 	return cmd
@@ -180,7 +184,7 @@ func (b *benchFlags) run(
 			return err
 		}
 		var err error
-		if b.Security, err = b.env.options.security(); err != nil {
+		if b.Security, err = b.env.Options.Security(); err != nil {
 			return err
 		}
 		if len(b.MQTT.Addresses) == 0 {
@@ -189,7 +193,7 @@ func (b *benchFlags) run(
 			}
 			b.MQTT.Addresses = []string{b.Address}
 		}
-		benchPacer.start()
+		resources.BenchPacer.Start()
 		p, done := workload.NewProgress(), func() {}
 		if !b.quiet {
 			done = watch(cmd.ErrOrStderr(), p)
@@ -206,8 +210,8 @@ func (b *benchFlags) run(
 // listenerAddress returns the address of the bootstrap node's listener for the workload's protocol. The address of
 // another broker is returned unchanged.
 func (b *benchFlags) listenerAddress(ctx context.Context) (string, error) {
-	d := Dialer{bootstrap: b.Address, options: b.env.options}
-	e, err := d.lookup(ctx)
+	d := dial.Dialer{Bootstrap: b.Address, Options: b.env.Options}
+	e, err := d.Lookup(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -216,28 +220,28 @@ func (b *benchFlags) listenerAddress(ctx context.Context) (string, error) {
 	switch {
 	case e.Protocol == wanted:
 	case e.Protocol == wire.Kafka && wanted == wire.RocketMQ:
-		other, _ = d.rocketMQAddressOf(ctx, e.address)
+		other, _ = d.RocketMQAddressOf(ctx, e.Address)
 	case e.Protocol == wire.Kafka && wanted == wire.MQTT:
-		listeners, brokers, _ := d.listenersAt(ctx, e.address)
+		listeners, brokers, _ := d.ListenersAt(ctx, e.Address)
 		listeners = slices.DeleteFunc(listeners, func(l config.Listener) bool { return l.WebSocket })
-		if l, ok := matchingListener(listeners, brokers, config.MQTT); ok {
-			other = advertisedAddress(l)
-		} else if b.env.options["bootstrap"] == "" {
-			other = defaultAddresses.mqtt // another broker
+		if l, ok := dial.MatchingListener(listeners, brokers, config.MQTT); ok {
+			other = dial.AdvertisedAddress(l)
+		} else if b.env.Options["bootstrap"] == "" {
+			other = dial.DefaultAddresses.MQTT // another broker
 		} else {
-			return "", e.lacks(wanted)
+			return "", e.Lacks(wanted)
 		}
-	case e.Protocol == "" && wanted == wire.MQTT && b.env.options["bootstrap"] == "":
-		other = defaultAddresses.mqtt
+	case e.Protocol == "" && wanted == wire.MQTT && b.env.Options["bootstrap"] == "":
+		other = dial.DefaultAddresses.MQTT
 	case e.Protocol != "":
-		other, _ = e.find(ctx, wanted)
+		other, _ = e.Find(ctx, wanted)
 		if other == "" {
-			return "", e.lacks(wanted)
+			return "", e.Lacks(wanted)
 		}
 	case wanted == wire.Kafka: // perhaps the RocketMQ listener of an older node
-		other, _ = d.kafkaAddressOf(ctx, e.address)
+		other, _ = d.KafkaAddressOf(ctx, e.Address)
 	}
-	return cmp.Or(other, e.address), nil
+	return cmp.Or(other, e.Address), nil
 }
 
 // check validates the options and fills in defaults.
@@ -259,33 +263,20 @@ func (b *benchFlags) check() error {
 		return fmt.Errorf("%w: --raw sends Kafka batches at maximum rate and cannot be combined with -p rocketmq, "+
 			"--rate, --records or --in-flight", admin.ErrUsage)
 	}
-	return checkBounds([]flagBound{
-		{"topics", b.Topics, 10_000}, {"partitions", b.Queues, 100_000}, {"clients", max(b.Clients, 1), 10_000},
-		{"size", max(b.Size, 1), 32 << 20}, {"in-flight", b.InFlight + 1, 1 << 20},
-		{"batch", cmp.Or(b.Batch, 1), 1 << 30}, {"request", cmp.Or(b.Request, 1), 1 << 30},
+	return cli.CheckBounds([]cli.Bound{
+		{Flag: "topics", Value: b.Topics, Max: 10_000}, {Flag: "partitions", Value: b.Queues, Max: 100_000},
+		{Flag: "clients", Value: max(b.Clients, 1), Max: 10_000},
+		{Flag: "size", Value: max(b.Size, 1), Max: 32 << 20}, {Flag: "in-flight", Value: b.InFlight + 1, Max: 1 << 20},
+		{Flag: "batch", Value: cmp.Or(b.Batch, 1), Max: 1 << 30},
+		{Flag: "request", Value: cmp.Or(b.Request, 1), Max: 1 << 30},
 	})
-}
-
-// flagBound is the value of a flag that must be 1 to most.
-type flagBound struct {
-	flag        string
-	value, most int
-}
-
-func checkBounds(bounds []flagBound) error {
-	for _, n := range bounds {
-		if n.value < 1 || n.value > n.most {
-			return fmt.Errorf("%w: --%s is %d, must be 1 to %d", admin.ErrUsage, n.flag, n.value, n.most)
-		}
-	}
-	return nil
 }
 
 // watch prints progress every second, in place on a terminal, until the returned function is called.
 func watch(w io.Writer, p *workload.Progress) (done func()) {
 	end, ended := make(chan struct{}), make(chan struct{})
 	form := "%s\n"
-	if isTerminal(w) {
+	if output.IsTerminal(w) {
 		form = "\r\x1b[K%s"
 	}
 	go func() {
@@ -317,7 +308,7 @@ func watch(w io.Writer, p *workload.Progress) (done func()) {
 }
 
 func (b *benchFlags) print(w io.Writer, r *workload.Result) error {
-	if b.env.output == "json" {
+	if b.env.Format == "json" {
 		return json.NewEncoder(w).Encode(r)
 	}
 	if r.Description == "idle" {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
 	"github.com/duolog/duolog/cmd/duolog/workload"
 	"github.com/duolog/duolog/protocol/mqtt"
 )
@@ -30,7 +31,7 @@ func (b *benchFlags) mqttCommand(
 	f := cmd.Flags()
 	f.StringVarP(&b.protocol, "protocol", "p", "mqtt", "only mqtt")
 	f.StringVarP(&b.Address, "bootstrap", "b", "",
-		"address of an MQTT broker, or of any listener of a duolog node"+localByDefault)
+		"address of an MQTT broker, or of any listener of a duolog node"+cli.LocalByDefault)
 	f.StringSliceVar(&b.MQTT.Addresses, "addresses", nil, "MQTT listeners to spread the connections over, instead of "+
 		"--bootstrap; one address allows about 28,000 connections")
 	f.StringVar(&b.Topic, "topic", "bench", "first levels of the MQTT topic names")
@@ -115,8 +116,10 @@ func (b *benchFlags) checkMQTT() error {
 	case int64(b.Size)*int64(b.Clients) > 1<<30:
 		return fmt.Errorf("%w: --size times --clients exceeds 1 GiB", admin.ErrUsage)
 	}
-	return checkBounds([]flagBound{
-		{"clients", b.Clients, 1_000_000}, {"topics", b.Topics, 10_000_000}, {"members", b.MQTT.Members, 10_000},
-		{"size", max(b.Size, 1), 32 << 20}, {"in-flight", max(b.InFlight, 1), 1<<16 - 1},
+	return cli.CheckBounds([]cli.Bound{
+		{Flag: "clients", Value: b.Clients, Max: 1_000_000}, {Flag: "topics", Value: b.Topics, Max: 10_000_000},
+		{Flag: "members", Value: b.MQTT.Members, Max: 10_000},
+		{Flag: "size", Value: max(b.Size, 1), Max: 32 << 20},
+		{Flag: "in-flight", Value: max(b.InFlight, 1), Max: 1<<16 - 1},
 	})
 }

@@ -9,12 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 )
 
 func newCluster() *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Show an overview of the cluster"}
-	env := newEnv(cmd)
+	env := cli.NewEnv(cmd)
 	cmd.AddCommand(&cobra.Command{
 		Use:   "info",
 		Short: "Show the cluster's id, nodes and totals",
@@ -23,12 +25,12 @@ describe. A dash stands for a value that is unavailable. duolog doctor checks th
 		Example: "  duolog cluster info -o json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				info, err := describeCluster(ctx, c)
 				if err != nil {
 					return err
 				}
-				return env.print(cmd.OutOrStdout(), info, info.write)
+				return env.Print(cmd.OutOrStdout(), info, info.write)
 			})
 		},
 	})
@@ -56,7 +58,7 @@ func describeCluster(ctx context.Context, c *admin.Client) (*clusterInfo, error)
 	}
 	info := &clusterInfo{ID: members.ClusterID, QuorumLeader: -1, Groups: -1, Nodes: nodes}
 	for _, t := range topics {
-		if isSystemTopic(t) {
+		if cli.IsSystemTopic(t) {
 			continue
 		}
 		info.Topics++
@@ -82,7 +84,7 @@ func describeCluster(ctx context.Context, c *admin.Client) (*clusterInfo, error)
 func (i *clusterInfo) write(w io.Writer) error {
 	fmt.Fprintf(w, "cluster         %s\nquorum leader   %s\ntopics          %d\n"+
 		"partitions      %d (%d under-replicated, %d unavailable)\ngroups          %s\n\n",
-		text.Name(i.ID), orNone(i.QuorumLeader), i.Topics, i.Partitions, i.UnderReplicated, i.Unavailable,
-		orNone(i.Groups))
+		text.Name(i.ID), output.OrNone(i.QuorumLeader), i.Topics, i.Partitions, i.UnderReplicated, i.Unavailable,
+		output.OrNone(i.Groups))
 	return writeNodes(w, i.Nodes)
 }

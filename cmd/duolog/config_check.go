@@ -9,6 +9,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/settings"
 	"github.com/duolog/duolog/kraft/controller"
 )
 
@@ -26,7 +29,7 @@ type givenSetting struct {
 }
 
 // newConfigCheck returns the command that validates settings without starting a node.
-func newConfigCheck(env *Env) *cobra.Command {
+func newConfigCheck(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Validate a configuration file and show the resulting settings",
@@ -41,11 +44,11 @@ Exit status 1 means that a node would not start; the error gives the reason. Not
 			if len(args) > 0 {
 				name = args[0]
 			}
-			file, err := openSettingsFile(name, nil)
+			file, err := settings.Open(name, nil)
 			if err != nil {
 				return err
 			}
-			o, err := loadOptions(file.name, file.text, pflag.NewFlagSet("", pflag.ContinueOnError), os.Environ())
+			o, err := settings.Load(file.Name, file.Text, pflag.NewFlagSet("", pflag.ContinueOnError), os.Environ())
 			if err != nil {
 				return err
 			}
@@ -53,7 +56,7 @@ Exit status 1 means that a node would not start; the error gives the reason. Not
 			for _, n := range o.Notes {
 				c.Notes = append(c.Notes, n.Text)
 			}
-			return env.print(cmd.OutOrStdout(), c, c.write)
+			return env.Print(cmd.OutOrStdout(), c, c.write)
 		},
 	}
 }
@@ -83,17 +86,17 @@ func (c checkResult) write(w io.Writer) error {
 	if len(c.Settings) == 0 {
 		fmt.Fprintln(w, "no settings given; a node would start with the defaults")
 	} else {
-		table := newTable(w, "SETTING", "VALUE", "SOURCE")
+		table := output.NewTable(w, "SETTING", "VALUE", "SOURCE")
 		for _, s := range c.Settings {
-			table.row(s.Name, untruncated(valueOf(s.Value)), untruncated(s.Source))
+			table.Row(s.Name, output.Untruncated(output.ValueOf(s.Value)), output.Untruncated(s.Source))
 		}
-		if err := table.flush(); err != nil {
+		if err := table.Flush(); err != nil {
 			return err
 		}
 	}
 	if c.NewCluster != "" {
 		fmt.Fprintf(w, "a new cluster gets the id %s; an existing data directory keeps its cluster id\n",
-			untruncated(c.NewCluster))
+			output.Untruncated(c.NewCluster))
 	}
 	for _, note := range c.Notes {
 		fmt.Fprintln(w, note)

@@ -15,6 +15,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
@@ -67,7 +69,7 @@ Add --from-beginning or --exit-at-end to read the whole topic.`,
 			if len(args) == 2 && cmd.Flags().Changed("follow") {
 				return fmt.Errorf("%w: -f is --follow and takes no argument; for a format, use -F", admin.ErrUsage)
 			}
-			return exactly("a topic name")(cmd, args)
+			return cli.Exactly("a topic name")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd, args[0]) },
 	}
@@ -120,7 +122,7 @@ func (c *consumeFlags) check(cmd *cobra.Command) (err error) {
 		return fmt.Errorf("%w: --end-offset and --idle-timeout must not be negative", admin.ErrUsage)
 	case given("group") && o.Group == "":
 		return fmt.Errorf("%w: --group is empty", admin.ErrUsage)
-	case given("format") && c.output == "json":
+	case given("format") && c.Format == "json":
 		return fmt.Errorf("%w: --format cannot be combined with --output json", admin.ErrUsage)
 	case c.offset == "end" || c.offset == "latest":
 		o.FromEnd = true
@@ -150,7 +152,7 @@ func (c *consumeFlags) run(cmd *cobra.Command, topic string) error {
 	if err := c.check(cmd); err != nil {
 		return err
 	}
-	terminal := isTerminal(cmd.OutOrStdout())
+	terminal := output.IsTerminal(cmd.OutOrStdout())
 	if terminal {
 		c.null = cmp.Or(c.null, tombstoneText)
 	}
@@ -160,16 +162,16 @@ func (c *consumeFlags) run(cmd *cobra.Command, topic string) error {
 	}
 	var printed atomic.Int64
 	if !terminal && isRegularFile(cmd.OutOrStdout()) { // in a pipeline, the terminal belongs to the last command
-		defer startProgress(cmd.ErrOrStderr(), func(time.Duration) string {
+		defer output.StartProgress(cmd.ErrOrStderr(), func(time.Duration) string {
 			return "read " + text.Count(int(printed.Load()), "message")
-		}).stop()
+		}).Stop()
 	}
 	write := func(w *bufio.Writer, m *client.Message, decoded *admin.Decoded) error {
 		printed.Add(1)
-		if c.output == "json" {
+		if c.Format == "json" {
 			exported := admin.Export(m)
 			exported.Decoded = decoded
-			return writeJSON(w, exported, "")
+			return output.WriteJSON(w, exported, "")
 		}
 		_, err := w.Write(format.append(w.AvailableBuffer(), m, decoded))
 		return err

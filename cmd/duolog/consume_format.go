@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -82,7 +83,7 @@ func (f *messageFormat) append(b []byte, m *client.Message, decoded *admin.Decod
 		case 'T':
 			b = strconv.AppendInt(b, r.Timestamp, 10)
 		case 'd':
-			b = append(b, timestamp(time.UnixMilli(r.Timestamp).UTC())...)
+			b = append(b, output.Timestamp(time.UnixMilli(r.Timestamp).UTC())...)
 		case '%':
 			b = append(b, '%')
 		}

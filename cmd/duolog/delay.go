@@ -10,20 +10,22 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
 // delayCommands holds the state shared by the delay subcommands.
-type delayCommands struct{ *Env }
+type delayCommands struct{ *cli.Env }
 
 func newDelay() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delay",
 		Short: "List, recall and deliver delayed messages",
 	}
-	d := &delayCommands{newEnv(cmd)}
+	d := &delayCommands{cli.NewEnv(cmd)}
 	cmd.AddCommand(d.list(), d.recall(), d.flush())
 	return cmd
 }
@@ -37,12 +39,12 @@ func (d *delayCommands) list() *cobra.Command {
 		Example: "  duolog delay list orders --limit 20",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return d.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return d.CallRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				list, err := admin.ListDelayed(ctx, c, strings.Join(args, ""), key, limit)
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), list, func(w io.Writer) error {
+				return d.Print(cmd.OutOrStdout(), list, func(w io.Writer) error {
 					return printDelayed(w, list, time.Now())
 				})
 			})
@@ -55,24 +57,18 @@ func (d *delayCommands) list() *cobra.Command {
 }
 
 func printDelayed(w io.Writer, list *remoting.DelayedList, now time.Time) error {
-	t := newTable(w, "DUE", "REMAINING", "TOPIC", "PARTITION", "RECORDS", "BYTES", "KEYS", "HANDLE")
+	t := output.NewTable(w, "DUE", "REMAINING", "TOPIC", "PARTITION", "RECORDS", "BYTES", "KEYS", "HANDLE")
 	for _, m := range list.Delayed {
 		due := time.UnixMilli(m.Due)
-		t.row(timestamp(due.UTC()), due.Sub(now).Round(time.Second), m.Topic, admin.PartitionOf(m.Partition, m.QueueID),
-			m.Records, m.Bytes, orDash(m.Keys), untruncated(m.Handle))
+		t.Row(output.Timestamp(due.UTC()), due.Sub(now).Round(time.Second), m.Topic,
+			admin.PartitionOf(m.Partition, m.QueueID),
+			m.Records, m.Bytes, output.OrDash(m.Keys), output.Untruncated(m.Handle))
 	}
-	if err := t.flush(); err != nil {
+	if err := t.Flush(); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "%d listed, %d pending in all topics\n", len(list.Delayed), list.Pending)
 	return err
-}
-
-func orDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
 }
 
 func (d *delayCommands) recall() *cobra.Command {
@@ -82,13 +78,13 @@ func (d *delayCommands) recall() *cobra.Command {
 		Example: "  duolog delay recall djEgb3JkZXJzIGR1b2xvZy0wIDE3…",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, handles []string) error {
-			return d.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return d.CallRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				for _, handle := range handles {
 					id, topic, err := admin.Recall(ctx, c, handle)
 					if err != nil {
 						return err
 					}
-					err = d.printf(cmd.OutOrStdout(), map[string]string{"recalled": id, "topic": topic},
+					err = d.Printf(cmd.OutOrStdout(), map[string]string{"recalled": id, "topic": topic},
 						"recalled %s of %s", id, topic)
 					if err != nil {
 						return err
@@ -111,12 +107,12 @@ func (d *delayCommands) flush() *cobra.Command {
 			if (len(args) == 0) == (len(handles) == 0) {
 				return fmt.Errorf("%w: specify either a topic or --handle", admin.ErrUsage)
 			}
-			return d.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return d.CallRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				sum, err := admin.DeliverNow(ctx, c, strings.Join(args, ""), handles)
 				if err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]int64{"delivered": sum}, "delivered %s",
+				return d.Printf(cmd.OutOrStdout(), map[string]int64{"delivered": sum}, "delivered %s",
 					text.Count(int(sum), "message"))
 			})
 		},

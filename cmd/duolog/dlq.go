@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
@@ -53,12 +55,12 @@ func (d *dlqCommands) list() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), groups, func(w io.Writer) error {
-					table := newTable(w, "GROUP", "MESSAGES", "LATEST")
+				return d.Print(cmd.OutOrStdout(), groups, func(w io.Writer) error {
+					table := output.NewTable(w, "GROUP", "MESSAGES", "LATEST")
 					for _, g := range groups {
-						table.row(g.Group, g.Messages, timestamp(g.Last))
+						table.Row(g.Group, g.Messages, output.Timestamp(g.Last))
 					}
-					return table.flush()
+					return table.Flush()
 				})
 			})
 		},
@@ -71,14 +73,14 @@ func (d *dlqCommands) show() *cobra.Command {
 		Use:     "show GROUP",
 		Short:   "Show a group's newest dead letters and their original topics",
 		Example: "  duolog dlq show billing -n 5\n  duolog dlq show billing -o json",
-		Args:    exactly("a group name"),
+		Args:    cli.Exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.run(cmd, func(ctx context.Context, c *client.Client) error {
 				found, sum, err := admin.DeadLetters(ctx, c, args[0], limit)
 				if err != nil {
 					return err
 				}
-				return d.print(cmd.OutOrStdout(), admin.ShowAll(found), func(w io.Writer) error {
+				return d.Print(cmd.OutOrStdout(), admin.ShowAll(found), func(w io.Writer) error {
 					return writeDeadLetters(w, found, sum)
 				})
 			})
@@ -92,17 +94,18 @@ func (d *dlqCommands) show() *cobra.Command {
 const bodyColumn = 60
 
 func writeDeadLetters(w io.Writer, found []client.Message, sum int64) error {
-	table := newTable(w, "LOCATION", "DEAD-LETTERED", "ORIGIN TOPIC", "KEYS", "BODY")
+	table := output.NewTable(w, "LOCATION", "DEAD-LETTERED", "ORIGIN TOPIC", "KEYS", "BODY")
 	for i := range found {
 		m := &found[i]
 		body := []rune(bodyText(m, nil))
 		if len(body) > bodyColumn {
 			body = append(body[:bodyColumn], '…')
 		}
-		table.row(m.Broker+"/"+m.Location(), timestamp(m.Stored), orDash(admin.OriginTopic(m)), orDash(m.Keys),
-			preescaped(body))
+		table.Row(m.Broker+"/"+m.Location(), output.Timestamp(m.Stored), output.OrDash(admin.OriginTopic(m)),
+			output.OrDash(m.Keys),
+			output.Preescaped(body))
 	}
-	if err := table.flush(); err != nil {
+	if err := table.Flush(); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "%d of %s\n", len(found), text.Count(int(sum), "dead letter"))
@@ -123,14 +126,14 @@ and all its consumers; share groups require it because they have no retry topic.
 dead-letter topic, except when selected by LOCATION. An interrupted resend may cause duplicates.`,
 		Example: "  duolog dlq resend billing\n  duolog dlq resend billing broker-0/0@42\n  duolog dlq resend " +
 			"billing --to orders",
-		Args: atLeast("a group name"),
+		Args: cli.AtLeast("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.run(cmd, func(ctx context.Context, c *client.Client) error {
 				sent, target, err := admin.ResendDeadLetters(ctx, c, args[0], to, args[1:])
 				if err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]any{"group": args[0], "resent": sent},
+				return d.Printf(cmd.OutOrStdout(), map[string]any{"group": args[0], "resent": sent},
 					"%s sent to %s", text.Count(sent, "message"), target)
 			})
 		},
@@ -144,14 +147,14 @@ func (d *dlqCommands) purge() *cobra.Command {
 		Use:     "purge GROUP",
 		Short:   "Delete a group's dead letters",
 		Example: "  duolog dlq purge billing",
-		Args:    exactly("a group name"),
+		Args:    cli.Exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return d.run(cmd, func(ctx context.Context, c *client.Client) error {
 				sum, err := admin.PurgeDeadLetters(ctx, c, args[0])
 				if err != nil {
 					return err
 				}
-				return d.printf(cmd.OutOrStdout(), map[string]any{"group": args[0], "purged": sum},
+				return d.Printf(cmd.OutOrStdout(), map[string]any{"group": args[0], "purged": sum},
 					"purged %s of group %s", text.Count(int(sum), "dead letter"), args[0])
 			})
 		},

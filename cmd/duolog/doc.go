@@ -1,20 +1,25 @@
-// Command duolog is the broker and its tools in one binary.
+// Command duolog is the broker and its tools in one binary; docs/commands.md lists the commands.
 //
-//	duolog start      run a node
-//	duolog doctor     diagnose connectivity and check the nodes' health
-//	duolog profile    save the address, TLS settings and login of a cluster
-//	duolog produce    send messages (RocketMQ protocol)
-//	duolog topic      create, list, describe, alter and delete topics (Kafka protocol)
-//	duolog group      list, describe, reset and delete consumer groups (Kafka protocol)
-//	duolog config     show, explain and change a running node's settings (Kafka protocol)
-//	duolog consume    read a topic for a script, alone or in a group (RocketMQ protocol)
-//	duolog get        look up messages by key, id or offset (RocketMQ protocol)
-//	duolog tail       show a topic's latest messages and follow new ones (RocketMQ protocol)
-//	duolog log        inspect the logs of a stopped node
-//	duolog version    print the version
+// This package defines commands: their flags, and how their results are printed. The operations are in package admin,
+// and a node is a broker.Broker, whose settings package broker/config defines. The packages below this one are:
 //
-// Only this package uses cobra and viper. It turns the configuration file, the environment and flags into a
-// broker.Options; package broker does the rest and defines all settings in one table.
+//	cli        the flags and steps that all client commands share
+//	profile    connection options from profiles, the environment, properties files and flags
+//	dial       connections to a cluster through any of its listeners
+//	settings   a node's settings from a file, the environment and flags, as a config.Options
+//	resources  the memory limit, GC pacing and idle CPUs of the process
+//	input      files and streams that the user gives
+//	output     tables, JSON and progress lines
+//	units      durations and sizes with units
+//	summary    descriptions that commands share with the doctor
+//	suggest    aliases and hints for the commands of other tools
+//	doctor     the checks of duolog doctor
+//	mqadmin    the commands of RocketMQ's mqadmin
+//	plainacl   RocketMQ's plain_acl.yml
+//	workload   the load generator of duolog bench
+//
+// The larger families of commands have their own packages: logcmd, mirrorcmd and schemacmd. No package outside this
+// tree uses cobra or viper.
 //
 // A failure prints one line to standard error and exits with code 1. A usage error exits with code 2.
 package main

@@ -1,30 +1,29 @@
 package main
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/duolog/duolog/cmd/duolog/doctor"
 	"github.com/duolog/duolog/internal/testing/authority"
 	"github.com/duolog/duolog/internal/testing/must"
 )
 
 // findings runs duolog doctor and returns its findings by check name.
-func findings(t *testing.T, wantCode int, args ...string) map[string]finding {
+func findings(t *testing.T, wantCode int, args ...string) map[string]doctor.Finding {
 	t.Helper()
 	code, stdout, stderr := command(t, append([]string{"doctor", "-o", "json"}, args...)...)
 	if code != wantCode {
 		t.Errorf("code %d, want %d: %s", code, wantCode, stderr)
 	}
-	var all []finding
+	var all []doctor.Finding
 	if err := json.Unmarshal([]byte(stdout), &all); err != nil {
 		t.Fatalf("%v\n%s", err, stdout)
 	}
-	found := map[string]finding{}
+	found := map[string]doctor.Finding{}
 	for _, f := range all {
 		found[f.Check] = f
 	}
@@ -40,7 +39,7 @@ func TestDoctorHealthyNode(t *testing.T) {
 		"node 1, listener NAMESRV",
 		"node 1, listener HTTP", "node 1, clock", "node 1, disk", "node 1, file limit", "node 1, memory",
 		"metadata quorum", "consumers"} {
-		if f, ok := found[description]; !ok || f.Verdict == verdictWrong || f.Message == "" {
+		if f, ok := found[description]; !ok || f.Verdict == doctor.Wrong || f.Message == "" {
 			t.Errorf("%s: %+v", description, f)
 		}
 	}
@@ -56,18 +55,18 @@ func TestDoctorUnreachableListener(t *testing.T) {
 		"--listener-security-protocol-map", "OUTSIDE:PLAINTEXT",
 		"--advertised-listeners", "OUTSIDE://no-such-host.invalid:9092,ROCKETMQ://127.0.0.1:1")
 	found := findings(t, 1, "--bootstrap", n.addresses["PLAINTEXT"])
-	if f := found["node 1, listener OUTSIDE"]; f.Verdict != verdictWrong ||
+	if f := found["node 1, listener OUTSIDE"]; f.Verdict != doctor.Wrong ||
 		!strings.Contains(f.Message, "Kafka clients") ||
 		!strings.Contains(f.Message, "does not resolve on this machine") ||
 		!strings.Contains(f.Remedy, "OUTSIDE://"+n.addresses["OUTSIDE"]) {
 		t.Errorf("%+v", f)
 	}
-	if f := found["node 1, listener NAMESRV"]; f.Verdict != verdictWrong ||
+	if f := found["node 1, listener NAMESRV"]; f.Verdict != doctor.Wrong ||
 		!strings.Contains(f.Message, "routes include broker") ||
 		!strings.Contains(f.Message, "the connection was refused") {
 		t.Errorf("%+v", f)
 	}
-	if f := found["node 1, listener PLAINTEXT"]; f.Verdict != verdictOK {
+	if f := found["node 1, listener PLAINTEXT"]; f.Verdict != doctor.OK {
 		t.Errorf("%+v", f)
 	}
 }
@@ -80,11 +79,11 @@ func TestDoctorUnreachableNode(t *testing.T) {
 		"--controller-quorum-voters", "1@"+one.addresses["CONTROLLER"], "--advertised-listeners",
 		"PLAINTEXT://127.0.0.1:1")
 	found := findings(t, 1, "--bootstrap", one.addresses["PLAINTEXT"])
-	if f := found["node 2"]; f.Verdict != verdictWrong || !strings.Contains(f.Message, "the connection was refused") ||
+	if f := found["node 2"]; f.Verdict != doctor.Wrong || !strings.Contains(f.Message, "the connection was refused") ||
 		!strings.Contains(f.Remedy, "start the node") {
 		t.Errorf("%+v", f)
 	}
-	if f := found["node 1, listener PLAINTEXT"]; f.Verdict != verdictOK {
+	if f := found["node 1, listener PLAINTEXT"]; f.Verdict != doctor.OK {
 		t.Errorf("%+v", f)
 	}
 }
@@ -107,8 +106,8 @@ func TestDoctorCertificateExpiry(t *testing.T) {
 		"--ssl-keystore-location", file, "--ssl-truststore-location", roots)
 	for _, step := range []struct {
 		days int
-		want verdict
-	}{{10, verdictWarning}, {100, verdictOK}} {
+		want doctor.Verdict
+	}{{10, doctor.Warning}, {100, doctor.OK}} {
 		last(step.days)
 		if f := findings(t, 0, "--bootstrap", n.addresses["PLAINTEXT"])["node 1, certificate"]; f.Verdict != step.want {
 			t.Errorf("with %d days left: %+v", step.days, f)
@@ -120,17 +119,17 @@ func TestDoctorCertificateExpiry(t *testing.T) {
 func TestDoctorWithoutANode(t *testing.T) {
 	dir := t.TempDir()
 	nowhere := []string{"--bootstrap", "127.0.0.1:1", "--data-dir", dir}
-	if f := findings(t, 1, nowhere...); f["bootstrap address"].Verdict != verdictWrong ||
+	if f := findings(t, 1, nowhere...); f["bootstrap address"].Verdict != doctor.Wrong ||
 		!strings.Contains(f["data directory"].Message, "contains no node data") {
 		t.Errorf("%+v", f)
 	}
 	n := startNode(t, "--data-dir", dir, "--listeners", freePorts)
-	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != verdictWarning ||
+	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != doctor.Warning ||
 		!strings.Contains(f.Message, "a node is running on") || !strings.Contains(f.Message, "pid") {
 		t.Errorf("%+v", f)
 	}
 	n.stop()
-	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != verdictOK ||
+	if f := findings(t, 1, nowhere...)["data directory"]; f.Verdict != doctor.OK ||
 		!strings.Contains(f.Message, "not in use by a node") {
 		t.Errorf("%+v", f)
 	}
@@ -142,8 +141,6 @@ func TestDoctorWithoutANode(t *testing.T) {
 func TestDoctorCertificateChain(t *testing.T) {
 	ca, err := authority.New("shop")
 	must.OK(t, err)
-	other, err := authority.New("stranger")
-	must.OK(t, err)
 	file := filepath.Join(t.TempDir(), "node.pem")
 	show := func(by *authority.Authority, host string, days time.Duration) {
 		certificate, key, err := by.Issue("node", host, time.Now().Add(days*24*time.Hour))
@@ -153,7 +150,7 @@ func TestDoctorCertificateChain(t *testing.T) {
 	show(ca, "127.0.0.1", -1)
 	n := startNode(t, "--data-dir", t.TempDir(), "--listeners", freePorts+",SASL_SSL://127.0.0.1:0",
 		"--ssl-keystore-location", file, "--log-disk-high-watermark", "100")
-	look := func(code int, want verdict, message string) {
+	look := func(code int, want doctor.Verdict, message string) {
 		t.Helper()
 		if f := findings(t, code, "--bootstrap",
 			n.addresses["PLAINTEXT"])["node 1, listener SASL_SSL, certificate"]; f.Verdict != want ||
@@ -161,19 +158,9 @@ func TestDoctorCertificateChain(t *testing.T) {
 			t.Errorf("%+v, want %v with %q", f, want, message)
 		}
 	}
-	look(1, verdictWrong, "validity check failed")
+	look(1, doctor.Wrong, "validity check failed")
 	show(ca, "shop.example", 100)
-	look(0, verdictWarning, "No subject alternative names")
+	look(0, doctor.Warning, "No subject alternative names")
 	show(ca, "127.0.0.1", 100)
-	look(0, verdictOK, "must trust CN=shop")
-
-	pair, err := tls.LoadX509KeyPair(file, file)
-	must.OK(t, err)
-	for trusted, want := range map[*authority.Authority]verdict{ca: verdictOK, other: verdictWarning} {
-		roots := x509.NewCertPool()
-		roots.AppendCertsFromPEM([]byte(trusted.PEM))
-		if is, message, _ := evaluateChain([]*x509.Certificate{pair.Leaf}, "127.0.0.1", roots, time.Now()); is != want {
-			t.Errorf("%v: %s, want %v", is, message, want)
-		}
-	}
+	look(0, doctor.OK, "must trust CN=shop")
 }

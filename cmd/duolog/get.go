@@ -12,21 +12,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/units"
 	"github.com/duolog/duolog/internal/rocketfmt"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
 // readFlags holds the connection settings of commands that read messages.
-type readFlags struct{ Env }
+type readFlags struct{ cli.Env }
 
-func (d *readFlags) flags(cmd *cobra.Command) { d.addFlags(cmd.Flags()) }
+func (d *readFlags) flags(cmd *cobra.Command) { d.AddFlags(cmd.Flags()) }
 
 // open connects with a timeout that does not apply to the command itself.
 func (d *readFlags) open(cmd *cobra.Command) (*client.Client, error) {
-	ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
+	ctx, cancel := context.WithTimeout(cmd.Context(), cli.Timeout)
 	defer cancel()
-	return d.connectRocketMQ(ctx)
+	return d.ConnectRocketMQ(ctx)
 }
 
 // getFlags selects the messages for duolog get.
@@ -65,7 +68,7 @@ func newGet() *cobra.Command {
 				return err
 			}
 			defer func() { _ = c.Close() }() // read-only
-			ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
+			ctx, cancel := context.WithTimeout(cmd.Context(), cli.Timeout)
 			defer cancel()
 			found, err := g.find(ctx, c, topic)
 			if err != nil {
@@ -79,7 +82,7 @@ func newGet() *cobra.Command {
 					shown[i].Decoded = d.decode(&found[i])
 				}
 			}
-			return g.print(cmd.OutOrStdout(), shown, func(w io.Writer) error { return writeMessages(w, shown) })
+			return g.Print(cmd.OutOrStdout(), shown, func(w io.Writer) error { return writeMessages(w, shown) })
 		},
 	}
 	g.flags(cmd)
@@ -139,7 +142,7 @@ func parseTimeFlag(flag, text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	if ago, err := parseDuration(text); err == nil {
+	if ago, err := units.ParseDuration(text); err == nil {
 		return now.Add(-ago), nil
 	}
 	t, err := time.Parse(time.RFC3339, text)
@@ -160,7 +163,7 @@ func (g *getFlags) find(ctx context.Context, c *client.Client, topic string) ([]
 	case g.time != "":
 		page, err := admin.Read(ctx, c, topic, admin.ReadOptions{Time: g.timeAt, Limit: g.limit})
 		if err == nil && len(page.Messages) == 0 {
-			err = fmt.Errorf("topic %q has no message stored at or after %s", topic, timestamp(g.timeAt.UTC()))
+			err = fmt.Errorf("topic %q has no message stored at or after %s", topic, output.Timestamp(g.timeAt.UTC()))
 		}
 		return page.Messages, err
 	}
@@ -174,8 +177,8 @@ const brokerUsage = "interpret --queue as the RocketMQ queue id on this broker"
 func writeMessages(w io.Writer, found []admin.Message) error {
 	for i := range found {
 		m, decoded := &found[i].Message, found[i].Decoded
-		if _, err := fmt.Fprintf(w, "%s %s   born %s   stored %s%s\n", m.Topic, m.Location(), timestamp(m.Born),
-			timestamp(m.Stored), keysAndTag(m, decoded)); err != nil {
+		if _, err := fmt.Fprintf(w, "%s %s   born %s   stored %s%s\n", m.Topic, m.Location(), output.Timestamp(m.Born),
+			output.Timestamp(m.Stored), keysAndTag(m, decoded)); err != nil {
 			return err
 		}
 		fmt.Fprintf(w, "  id %s\n", m.OffsetID)
@@ -207,15 +210,13 @@ func writeMessages(w io.Writer, found []admin.Message) error {
 	return nil
 }
 
-func timestamp(t time.Time) string { return t.Format("2006-01-02T15:04:05.000Z") }
-
 // tombstoneText stands for a null value.
 const tombstoneText = "(tombstone)"
 
 // bodyText returns a body for one line of a terminal. decoded can be nil.
 func bodyText(m *client.Message, decoded *admin.Decoded) string {
 	if _, value := decoded.Parts(); value.Or(nil) != nil {
-		return string(escapeControls(value.Data))
+		return string(output.EscapeControls(value.Data))
 	}
 	if len(m.Body) == 0 && admin.RecordOf(m).Value == nil {
 		return tombstoneText

@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/units"
 	"github.com/duolog/duolog/internal/text"
 )
 
@@ -28,18 +30,18 @@ func newGroup() *cobra.Command {
 
 Groups are shared by both protocols: Kafka and RocketMQ consumers with the same group name use the same offsets.`,
 	}
-	env := newEnv(cmd)
+	env := cli.NewEnv(cmd)
 	cmd.AddCommand(newGroupList(env))
 	for _, sub := range []*cobra.Command{newGroupDescribe(env), newGroupMembers(env), newGroupReset(env),
 		newGroupConfig(env),
 		newGroupAlter(env), newGroupMove(env),
 		newGroupPause(env), newGroupResume(env), newGroupDelete(env)} {
-		cmd.AddCommand(env.withCompletion(sub, groupNames))
+		cmd.AddCommand(env.WithCompletion(sub, cli.GroupNames))
 	}
 	return cmd
 }
 
-func newGroupList(env *Env) *cobra.Command {
+func newGroupList(env *cli.Env) *cobra.Command {
 	var states, protocols []string
 	var lag bool
 	cmd := &cobra.Command{
@@ -47,13 +49,13 @@ func newGroupList(env *Env) *cobra.Command {
 		Example: "  duolog group list\n  duolog group list 'billing.*' --state Stable",
 		Short:   "List all groups with their members and lag, or those that match a regular expression",
 		RunE: func(cmd *cobra.Command, patterns []string) error {
-			matches, err := matcher(patterns)
+			matches, err := cli.Matcher(patterns)
 			if err != nil {
 				return err
 			}
-			progress, stop := startActivity(cmd, "waiting for the cluster")
+			progress, stop := output.StartActivity(cmd, "waiting for the cluster")
 			defer stop()
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				all, err := c.GroupsOf(ctx, protocols, states...)
 				if err != nil {
 					return err
@@ -71,7 +73,7 @@ func newGroupList(env *Env) *cobra.Command {
 						fmt.Fprintln(cmd.ErrOrStderr(), "warning: some lag is unavailable:", text.Escape(err.Error()))
 					}
 				}
-				return env.print(cmd.OutOrStdout(), groups, func(w io.Writer) error { return writeGroups(w, groups) })
+				return env.Print(cmd.OutOrStdout(), groups, func(w io.Writer) error { return writeGroups(w, groups) })
 			})
 		},
 	}
@@ -91,14 +93,14 @@ type listedGroup struct {
 
 // describeAll describes the groups, drops those deleted since the listing, and returns the first failure.
 func describeAll(
-	ctx context.Context, c *admin.Client, groups []listedGroup, progress *activity,
+	ctx context.Context, c *admin.Client, groups []listedGroup, progress *output.Activity,
 ) (remaining []listedGroup, failure error) {
 	const concurrency = 16
 	errs, slots := make([]error, len(groups)), make(chan struct{}, concurrency)
 	var running sync.WaitGroup
 	for i := range groups {
 		slots <- struct{}{}
-		progress.set("group %d of %d", i+1, len(groups))
+		progress.Set("group %d of %d", i+1, len(groups))
 		running.Go(func() {
 			defer func() { <-slots }()
 			g, err := c.DescribeGroup(ctx, groups[i].Name)
@@ -126,10 +128,11 @@ func writeGroups(w io.Writer, groups []listedGroup) error {
 	skips := slices.ContainsFunc(groups, func(g listedGroup) bool {
 		return g.GroupDescription != nil && hasSkipped(g.GroupDescription)
 	})
-	table := newTable(w, withSkipped(skips, "SKIPPED", "GROUP", "KIND", "STATE", "MEMBERS", "LAG", "TIME LAG")...)
+	table := output.NewTable(w,
+		withSkipped(skips, "SKIPPED", "GROUP", "KIND", "STATE", "MEMBERS", "LAG", "TIME LAG")...)
 	for _, g := range groups {
 		if g.GroupDescription == nil {
-			table.row(withSkipped[any](skips, "-", g.Name, kind(g.Group), g.State, "-", "-", "-")...)
+			table.Row(withSkipped[any](skips, "-", g.Name, kind(g.Group), g.State, "-", "-", "-")...)
 			continue
 		}
 		var lag, late, skipped int64
@@ -138,10 +141,10 @@ func writeGroups(w io.Writer, groups []listedGroup) error {
 			late = max(late, p.LagMs)
 			skipped += p.Skipped
 		}
-		table.row(withSkipped[any](skips, skipped, g.Name, kind(g.Group), g.State, len(g.Members), lag,
+		table.Row(withSkipped[any](skips, skipped, g.Name, kind(g.Group), g.State, len(g.Members), lag,
 			lateness(late))...)
 	}
-	return table.flush()
+	return table.Flush()
 }
 
 func hasSkipped(g *admin.GroupDescription) bool {
@@ -161,10 +164,10 @@ func kind(g admin.Group) string {
 	if g.Kind == "" && strings.HasPrefix(g.State, "Stable") {
 		return "rocketmq"
 	}
-	return orDash(g.Kind)
+	return output.OrDash(g.Kind)
 }
 
-func newGroupDescribe(env *Env) *cobra.Command {
+func newGroupDescribe(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "describe NAME…",
 		Example: "  duolog group describe billing -o json",
@@ -178,18 +181,18 @@ first record. SKIPPED appears if retention or a trim deleted records before the 
 MEMBER is the partition's consumer. RocketMQ consumers assign partitions on the client side, so the command asks them.
 POP and gRPC consumers share all partitions.`,
 	}
-	return env.each(cmd, groupResource.forReading(cmd),
-		func(ctx context.Context, c *admin.Client, name string) (result, error) {
-			shown, err := c.GroupStatus(ctx, env.connectRocketMQ, name)
+	return env.Each(cmd, cli.GroupResource.ForReading(cmd),
+		func(ctx context.Context, c *admin.Client, name string) (output.Result, error) {
+			shown, err := c.GroupStatus(ctx, env.ConnectRocketMQ, name)
 			if err != nil {
-				return result{}, err
+				return output.Result{}, err
 			}
-			shown.AddClientAssignments(ctx, env.connectRocketMQ)
+			shown.AddClientAssignments(ctx, env.ConnectRocketMQ)
 			g := shown.GroupDescription
 			if shown.Paused {
 				g.State += ", paused"
 			}
-			return result{shown, func(w io.Writer) error {
+			return output.Result{Value: shown, Text: func(w io.Writer) error {
 				return cmp.Or(writeGroup(w, &g), writeInFlight(w, shown.InFlight, time.Now()))
 			}}, nil
 		})
@@ -201,15 +204,16 @@ func writeGroup(w io.Writer, g *admin.GroupDescription) error {
 	}
 	if len(g.Offsets) > 0 {
 		skips := hasSkipped(g)
-		table := newTable(w,
+		table := output.NewTable(w,
 			withSkipped(skips, "SKIPPED", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "TIME LAG", "MEMBER")...)
 		uncommitted, reader := false, readers(g)
 		for _, p := range g.Offsets {
 			uncommitted = uncommitted || p.Committed < 0 && p.Lag > 0
-			table.row(withSkipped[any](skips, p.Skipped, p.Topic, p.Partition, orNone(p.Committed), orNone(p.End),
+			table.Row(withSkipped[any](skips, p.Skipped, p.Topic, p.Partition, output.OrNone(p.Committed),
+				output.OrNone(p.End),
 				p.Lag, lateness(p.LagMs), cmp.Or(reader[p.Topic][p.Partition], "-"))...)
 		}
-		if err := table.flush(); err != nil {
+		if err := table.Flush(); err != nil {
 			return err
 		}
 		if uncommitted {
@@ -220,22 +224,14 @@ func writeGroup(w io.Writer, g *admin.GroupDescription) error {
 	return writeMembers(w, g.Members)
 }
 
-// orNone formats an offset, or a dash if it is negative.
-func orNone(offset int64) string {
-	if offset < 0 {
-		return "-"
-	}
-	return strconv.FormatInt(offset, 10)
-}
-
 // lateness formats a time lag.
 func lateness(ms int64) string {
 	d := time.Duration(ms) * time.Millisecond
 	if d < time.Second {
 		return d.String()
 	}
-	if d >= day {
-		return formatDuration(d.Round(time.Minute))
+	if d >= units.Day {
+		return units.FormatDuration(d.Round(time.Minute))
 	}
 	return d.Round(time.Second).String()
 }
@@ -260,22 +256,22 @@ func writeMembers(w io.Writer, members []admin.Member) error {
 	if len(members) == 0 {
 		return nil
 	}
-	table := newTable(w, "MEMBER", "CLIENT", "HOST", "PARTITIONS")
+	table := output.NewTable(w, "MEMBER", "CLIENT", "HOST", "PARTITIONS")
 	for _, m := range members {
 		has := partitions(m.Assigned)
 		if m.Target != nil { // the assignment is being reconciled
 			has += " → " + partitions(m.Target)
 		}
-		table.row(m.ID, m.Client, strings.TrimPrefix(m.Host, "/"), untruncated(has))
+		table.Row(m.ID, m.Client, strings.TrimPrefix(m.Host, "/"), output.Untruncated(has))
 	}
-	return table.flush()
+	return table.Flush()
 }
 
 // partitions formats topics with their partitions: audit:3 orders:0,1.
 func partitions(assigned map[string][]int32) string {
 	var texts []string
 	for _, topic := range slices.Sorted(maps.Keys(assigned)) {
-		texts = append(texts, topic+":"+numbers(assigned[topic]))
+		texts = append(texts, topic+":"+output.Numbers(assigned[topic]))
 	}
 	if len(texts) == 0 {
 		return "-"
@@ -283,20 +279,20 @@ func partitions(assigned map[string][]int32) string {
 	return strings.Join(texts, " ")
 }
 
-func newGroupMembers(env *Env) *cobra.Command {
+func newGroupMembers(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "members NAME",
 		Example: "  duolog group members billing",
 		Short:   "Show a group's members",
-		Args:    exactly("a group name"),
+		Args:    cli.Exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				g, err := c.DescribeGroup(ctx, args[0])
 				if err != nil {
-					return groupResource.explain(ctx, c, args[0], err)
+					return cli.GroupResource.Explain(ctx, c, args[0], err)
 				}
-				g.AddClientAssignments(ctx, env.connectRocketMQ)
-				return env.print(cmd.OutOrStdout(), g.Members, func(w io.Writer) error {
+				g.AddClientAssignments(ctx, env.ConnectRocketMQ)
+				return env.Print(cmd.OutOrStdout(), g.Members, func(w io.Writer) error {
 					if len(g.Members) == 0 {
 						_, err := fmt.Fprintf(w, "group %s has no members\n", text.Name(g.Name))
 						return err
@@ -308,11 +304,11 @@ func newGroupMembers(env *Env) *cobra.Command {
 	}
 }
 
-func newGroupDelete(env *Env) *cobra.Command {
+func newGroupDelete(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAME…",
 		Example: "  duolog group delete billing\n  duolog group delete --regex 'console-consumer-.*'",
 		Short:   "Delete empty groups and their offsets",
 	}
-	return env.each(cmd, groupResource.forChanging(cmd), reporting("deleted", (*admin.Client).DeleteGroup))
+	return env.Each(cmd, cli.GroupResource.ForChanging(cmd), cli.Reporting("deleted", (*admin.Client).DeleteGroup))
 }

@@ -7,10 +7,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
 	"github.com/duolog/duolog/internal/text"
 )
 
-func newGroupConfig(env *Env) *cobra.Command {
+func newGroupConfig(env *cli.Env) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:     "config NAME [KEY…]",
@@ -19,9 +20,9 @@ func newGroupConfig(env *Env) *cobra.Command {
 		Long: `Show a group's configs, such as the retry policy of RocketMQ consumers.
 
 Without keys, only non-default configs are shown; --all shows every config.`,
-		Args: atLeast("a group name"),
+		Args: cli.AtLeast("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				configs, err := c.GroupConfigs(ctx, args[0], args[1:]...)
 				if err != nil {
 					return fmt.Errorf("group %q: %w", args[0], err)
@@ -34,15 +35,15 @@ Without keys, only non-default configs are shown; --all shows every config.`,
 	return cmd
 }
 
-func newGroupAlter(env *Env) *cobra.Command {
+func newGroupAlter(env *cli.Env) *cobra.Command {
 	var set, unset []string
 	cmd := &cobra.Command{
 		Use:     "alter NAME",
 		Example: "  duolog group alter billing --config retry.max=3 --delete-config retry.policy",
 		Short:   "Change a group's configs",
-		Args:    exactly("a group name"),
+		Args:    cli.Exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			configs, err := configValues(set)
+			configs, err := cli.ConfigValues(set)
 			if err != nil {
 				return err
 			}
@@ -50,7 +51,7 @@ func newGroupAlter(env *Env) *cobra.Command {
 			if len(changes) == 0 {
 				return fmt.Errorf("%w: no changes; specify --config or --delete-config", admin.ErrUsage)
 			}
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.AlterGroup(ctx, args[0], changes...); err != nil {
 					return err
 				}
@@ -67,7 +68,7 @@ func newGroupAlter(env *Env) *cobra.Command {
 	return cmd
 }
 
-func newGroupPause(env *Env) *cobra.Command {
+func newGroupPause(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "pause NAME",
 		Example: "  duolog group pause billing",
@@ -76,31 +77,31 @@ func newGroupPause(env *Env) *cobra.Command {
 kept, and lag grows.
 
 The groups of Kafka clients and MQTT shared subscriptions cannot be paused, even while they have no members.`,
-		Args: exactly("a group name"),
+		Args: cli.Exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.PauseGroup(ctx, args[0]); err != nil {
 					return err
 				}
-				return env.printf(cmd.OutOrStdout(), map[string]string{"paused": args[0]}, "paused %s",
+				return env.Printf(cmd.OutOrStdout(), map[string]string{"paused": args[0]}, "paused %s",
 					text.Name(args[0]))
 			})
 		},
 	}
 }
 
-func newGroupResume(env *Env) *cobra.Command {
+func newGroupResume(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "resume NAME",
 		Example: "  duolog group resume billing",
 		Short:   "Resume delivery to a paused group",
-		Args:    exactly("a group name"),
+		Args:    cli.Exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.ResumeGroup(ctx, args[0]); err != nil {
 					return err
 				}
-				return env.printf(cmd.OutOrStdout(), map[string]string{"resumed": args[0]}, "resumed %s",
+				return env.Printf(cmd.OutOrStdout(), map[string]string{"resumed": args[0]}, "resumed %s",
 					text.Name(args[0]))
 			})
 		},

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/protocol/remoting"
 )
 
@@ -12,12 +13,12 @@ func writeInFlight(w io.Writer, queues []remoting.LeasedQueue, now time.Time) er
 	if len(queues) == 0 {
 		return nil
 	}
-	table := newTable(w, "TOPIC", "PARTITION", "IN FLIGHT", "WAITING", "FIRST OFFSET", "DELIVERIES", "AGE")
+	table := output.NewTable(w, "TOPIC", "PARTITION", "IN FLIGHT", "WAITING", "FIRST OFFSET", "DELIVERIES", "AGE")
 	for _, q := range queues {
-		table.row(q.Topic, q.Partition, q.InFlight, q.Waiting, q.First, q.DeliveryCount,
+		table.Row(q.Topic, q.Partition, q.InFlight, q.Waiting, q.First, q.DeliveryCount,
 			now.Sub(time.UnixMilli(q.Since)).Round(time.Second))
 	}
-	if err := table.flush(); err != nil {
+	if err := table.Flush(); err != nil {
 		return err
 	}
 	if err := writeHolders(w, queues, now); err != nil {
@@ -32,11 +33,11 @@ func writeInFlight(w io.Writer, queues []remoting.LeasedQueue, now time.Time) er
 // writeHolders prints the members that hold in-flight messages. Holders of messages delivered by a previous leader are
 // unknown.
 func writeHolders(w io.Writer, queues []remoting.LeasedQueue, now time.Time) error {
-	table, rows := newTable(w, "HELD BY", "TOPIC", "PARTITION", "IN FLIGHT", "FIRST OFFSET", "MAX DELIVERIES",
+	table, rows := output.NewTable(w, "HELD BY", "TOPIC", "PARTITION", "IN FLIGHT", "FIRST OFFSET", "MAX DELIVERIES",
 		"MAX AGE"), 0
 	for _, q := range queues {
 		for _, h := range q.Holders {
-			table.row(orDash(h.Member), q.Topic, q.Partition, h.InFlight, h.First, h.DeliveryCount,
+			table.Row(output.OrDash(h.Member), q.Topic, q.Partition, h.InFlight, h.First, h.DeliveryCount,
 				now.Sub(time.UnixMilli(h.Since)).Round(time.Second))
 			rows++
 		}
@@ -44,5 +45,5 @@ func writeHolders(w io.Writer, queues []remoting.LeasedQueue, now time.Time) err
 	if rows == 0 {
 		return nil
 	}
-	return table.flush()
+	return table.Flush()
 }

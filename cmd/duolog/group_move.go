@@ -9,10 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
 	"github.com/duolog/duolog/internal/text"
 )
 
-func newGroupMove(env *Env) *cobra.Command {
+func newGroupMove(env *cli.Env) *cobra.Command {
 	var shard string
 	cmd := &cobra.Command{
 		Use:   "move GROUP --shard SHARD",
@@ -27,7 +28,7 @@ it. The balancer then moves other slots to keep their number even. duolog node r
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var moved admin.Coordinator
 			started := false
-			err := env.poll(cmd, time.Minute, func(ctx context.Context, c *admin.Client) (_ string, err error) {
+			err := env.Poll(cmd, time.Minute, func(ctx context.Context, c *admin.Client) (_ string, err error) {
 				if started {
 					moved, err = c.CoordinatorOf(ctx, args[0])
 				} else {
@@ -48,7 +49,7 @@ it. The balancer then moves other slots to keep their number even. duolog node r
 			if err != nil {
 				return fmt.Errorf("move group %q: %w", text.Short(args[0], text.MaxName), err)
 			}
-			return env.print(cmd.OutOrStdout(), moved, func(w io.Writer) error {
+			return env.Print(cmd.OutOrStdout(), moved, func(w io.Writer) error {
 				_, err := fmt.Fprintf(w, "group %q is coordinated by shard %s (slot %d)\n", moved.Group, moved.Shard,
 					moved.Slot)
 				return err

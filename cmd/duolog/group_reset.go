@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/units"
 )
 
 // reset holds the flags of duolog group reset, which select one of five reset strategies.
@@ -25,7 +28,7 @@ type reset struct {
 	dryRun bool
 }
 
-func newGroupReset(env *Env) *cobra.Command {
+func newGroupReset(env *cli.Env) *cobra.Command {
 	var to reset
 	cmd := &cobra.Command{
 		Use:   "reset NAME",
@@ -37,19 +40,19 @@ A topic can be limited to some partitions: orders:0,1. Out-of-range offsets are 
 		Example: `  duolog group reset billing --to-earliest --topic orders
   duolog group reset billing --to-time 2026-11-25T09:00:00Z --dry-run
   duolog group reset billing --shift -100 --topic orders:0,1`,
-		Args: exactly("a group name"),
+		Args: cli.Exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			to.byOffset, to.byShift = cmd.Flags().Changed("to-offset"), cmd.Flags().Changed("shift")
 			r, err := to.parse()
 			if err != nil {
 				return err
 			}
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
-				moves, err := c.ResetGroup(ctx, env.connectRocketMQ, args[0], r)
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
+				moves, err := c.ResetGroup(ctx, env.ConnectRocketMQ, args[0], r)
 				if err != nil {
 					return err
 				}
-				return env.print(cmd.OutOrStdout(), moves, func(w io.Writer) error {
+				return env.Print(cmd.OutOrStdout(), moves, func(w io.Writer) error {
 					return writeMoves(w, moves, to.dryRun)
 				})
 			})
@@ -90,9 +93,9 @@ func (r *reset) parse() (to admin.Reset, err error) {
 		return to, fmt.Errorf("%w: --stored requires --to-time", admin.ErrUsage)
 	}
 	if r.time != "" {
-		if ms, err := millis(r.time); err == nil {
+		if ms, err := units.ParseMillis(r.time); err == nil {
 			to.Time = time.UnixMilli(ms)
-		} else if ago, notDuration := parseDuration(r.time); notDuration == nil && ago > 0 {
+		} else if ago, notDuration := units.ParseDuration(r.time); notDuration == nil && ago > 0 {
 			to.Time = time.UnixMilli(max(time.Now().Add(-ago).UnixMilli(), 0))
 		} else {
 			return to, err
@@ -100,19 +103,6 @@ func (r *reset) parse() (to admin.Reset, err error) {
 	}
 	to.Topics, err = wantedPartitions(r.topics)
 	return to, err
-}
-
-// millis parses an RFC 3339 time or Unix milliseconds.
-func millis(text string) (int64, error) {
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
-		return n, nil
-	}
-	t, err := time.Parse(time.RFC3339, text)
-	if err != nil || t.UnixMilli() < 0 {
-		return 0, fmt.Errorf("%w: invalid --to-time %q; use a time such as 2026-11-25T09:00:00Z or Unix milliseconds",
-			admin.ErrUsage, text)
-	}
-	return t.UnixMilli(), nil
 }
 
 // wantedPartitions parses the values of --topic. An empty partition list means all partitions.
@@ -136,11 +126,11 @@ func wantedPartitions(texts []string) (map[string][]int32, error) {
 }
 
 func writeMoves(w io.Writer, moves []admin.Move, dryRun bool) error {
-	table := newTable(w, "TOPIC", "PARTITION", "FROM", "TO")
+	table := output.NewTable(w, "TOPIC", "PARTITION", "FROM", "TO")
 	for _, m := range moves {
-		table.row(m.Topic, m.Partition, orNone(m.From), m.To)
+		table.Row(m.Topic, m.Partition, output.OrNone(m.From), m.To)
 	}
-	if err := table.flush(); err != nil || !dryRun {
+	if err := table.Flush(); err != nil || !dryRun {
 		return err
 	}
 	_, err := fmt.Fprintln(w, "nothing was changed (--dry-run)")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +14,7 @@ func TestResetByStoreTime(t *testing.T) {
 	v.ok("topic", "create", "orders", "--partitions", "4")
 	v.ok("group", "reset", "billing", "--to-latest", "--topic", "orders")
 	sendRocketMQ(t, n.addresses["ROCKETMQ"], "late", "UNIQ_KEY\x017F01\x02")
-	ago := itoa(time.Now().Add(-time.Minute))
+	ago := strconv.FormatInt(time.Now().Add(-time.Minute).UnixMilli(), 10)
 	for _, way := range []struct {
 		passed int // messages that the group would skip
 		args   []string

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"net"
 	"net/http"
 	"os"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/dial"
 	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/testing/manual"
 	"github.com/duolog/duolog/internal/testing/must"
@@ -100,7 +103,11 @@ func TestHintsRunAsPrinted(t *testing.T) {
 }
 
 func TestConnectionFlagsInMessages(t *testing.T) {
-	s := Env{root: newRoot(), arguments: []string{"--bootstrap", "[::1]:9"}}
+	useProfiles(t)
+	cmd, _, err := newRoot().Find([]string{"doctor"})
+	must.OK(t, err)
+	must.OK(t, cmd.ParseFlags([]string{"--bootstrap", "[::1]:9"}))
+	must.OK(t, cli.PrepareConnection(cmd))
 	for _, message := range []string{
 		"see duolog doctor@, or the node's log (duolog quorum status@)",
 		"run duolog group delete@ 'duolog doctor'",
@@ -110,7 +117,7 @@ func TestConnectionFlagsInMessages(t *testing.T) {
 		"duolog topic list --bootstrap OTHER",
 	} {
 		want := strings.ReplaceAll(message, "@", " --bootstrap '[::1]:9'")
-		if got := s.withConnection(strings.ReplaceAll(message, "@", "")); got != want {
+		if got := cli.ErrorWithConnection(cmd, errors.New(strings.ReplaceAll(message, "@", ""))); got.Error() != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -132,13 +139,6 @@ func TestDenialHintRuns(t *testing.T) {
 		"topic:orders", "--login", "billing", "--login-password-file", password)
 }
 
-func TestDenialHintQuotesPrincipal(t *testing.T) {
-	got := completeDenial(`User:CN=Order Service is not authorized to Write Topic "a" (duolog acl explain says why)`)
-	if want := "duolog acl explain 'User:CN=Order Service' write topic:a)"; !strings.HasSuffix(got, want) {
-		t.Errorf("got %s, want the suffix %s", got, want)
-	}
-}
-
 func TestPortHintStartsAllProtocols(t *testing.T) {
 	// The image's defaults behave like the built-in ones: they imply the MQTT, gRPC and HTTP listeners.
 	var listeners []string
@@ -148,7 +148,7 @@ func TestPortHintStartsAllProtocols(t *testing.T) {
 		defer taken.Close()
 		listeners = append(listeners, name+"://"+taken.Addr().String())
 	}
-	t.Setenv(fallbackPrefix+"LISTENERS", strings.Join(listeners, ","))
+	t.Setenv("DUOLOG_FALLBACK_LISTENERS", strings.Join(listeners, ","))
 	dir := t.TempDir()
 	_, _, stderr := command(t, "start", "--data-dir", dir)
 	_, hint, _ := strings.Cut(strings.TrimSpace(stderr), "for example with ")
@@ -168,9 +168,10 @@ func TestCommandsFindTheSameLocalNode(t *testing.T) {
 	listeners := freePorts + ",MQTT://127.0.0.1:0"
 	own := startNode(t, "--listeners", listeners, "--log-disk-high-watermark", "100")
 	other := startNode(t, "--data-dir", t.TempDir(), "--listeners", listeners, "--log-disk-high-watermark", "100")
-	before := defaultAddresses
-	t.Cleanup(func() { defaultAddresses = before })
-	defaultAddresses.kafka, defaultAddresses.nameServer = other.addresses["PLAINTEXT"], other.addresses["NAMESRV"]
+	before := dial.DefaultAddresses
+	t.Cleanup(func() { dial.DefaultAddresses = before })
+	dial.DefaultAddresses.Kafka, dial.DefaultAddresses.NameServer = other.addresses["PLAINTEXT"],
+		other.addresses["NAMESRV"]
 	schema := tempFile(t, `"string"`)
 	check := func(n *testNode, name string) {
 		t.Helper()
@@ -184,7 +185,7 @@ func TestCommandsFindTheSameLocalNode(t *testing.T) {
 		}
 		expect(t, "get "+name+" --offset 0 -b "+n.addresses["NAMESRV"], 0, "paid")
 		expect(t, "schema list -b "+n.addresses["PLAINTEXT"], 0, name)
-		if got := localHTTP(t.Context(), findOwnNode("", nil)); got != n.addresses["HTTP"] {
+		if got := dial.LocalHTTP(t.Context(), dial.FindOwnNode("", nil)); got != n.addresses["HTTP"] {
 			t.Errorf("duolog health checks %s, want %s", got, n.addresses["HTTP"])
 		}
 	}

@@ -15,6 +15,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/input"
+	"github.com/duolog/duolog/cmd/duolog/plainacl"
+	"github.com/duolog/duolog/cmd/duolog/profile"
+	"github.com/duolog/duolog/cmd/duolog/schemacmd"
+	"github.com/duolog/duolog/cmd/duolog/settings"
 	"github.com/duolog/duolog/internal/auth/certificates"
 	"github.com/duolog/duolog/internal/testing/must"
 )
@@ -82,11 +87,11 @@ func TestReaders(t *testing.T) {
 		}
 	}
 	settings := func(name string) (any, error) {
-		file, err := openSettingsFile(name, nil)
+		file, err := settings.Open(name, nil)
 		if err != nil {
 			return nil, err
 		}
-		o, err := loadOptions(name, file.text, new(cobra.Command).Flags(), nil)
+		o, err := settings.Load(name, file.Text, new(cobra.Command).Flags(), nil)
 		return o.Rack, err
 	}
 	const keystore, yaml = "\xfe\xed\xfe\xed\x00\x00\x00\x02", "spring:\n  kafka:\n    security.protocol: SSL\n"
@@ -98,7 +103,7 @@ func TestReaders(t *testing.T) {
 	}{
 		{
 			file: "client.properties", want: "bootstrap:a:1 login:zoë", read: func(name string) (any, error) {
-				return optionsInProperties(name)
+				return profile.FromProperties(name)
 			},
 			clean: "bootstrap.servers=a:1\nacks=all\nsecurity.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n" +
 				"ssl.crl.location=x\nschema.registry.ssl.truststore.location=y\nsasl.username=zoë\n",
@@ -113,7 +118,7 @@ func TestReaders(t *testing.T) {
 		},
 		{
 			file: profiles, clean: "current: a\nprofiles:\n  a: {login: zoë}\n", want: "login:zoë", optional: true,
-			read: func(string) (any, error) { return optionsInProfile("") },
+			read: func(string) (any, error) { return profile.FromFile("") },
 			wrong: map[string]string{
 				"curent: a":                     `line 1: unknown field "curent"`,
 				"profiles:\n  a: {}\n  a: {}":   `line 3: duplicate field "a"`,
@@ -137,12 +142,12 @@ func TestReaders(t *testing.T) {
 		},
 		{
 			file: "password", clean: "pässword 1\n", want: "pässword 1",
-			read:  func(name string) (any, error) { return readPassword(nil, "--password-file", name) },
+			read:  func(name string) (any, error) { return input.ReadPassword(nil, "--password-file", name) },
 			wrong: map[string]string{string(certificate): "is a PEM", "{\n}": "is JSON", "\nCANARY": "first line"},
 		},
 		{
 			file: "ca.pem", clean: string(certificate), want: "1", read: func(name string) (any, error) {
-				config, err := connectionOptions{"tls-ca": name}.tlsConfig()
+				config, err := profile.Options{"tls-ca": name}.TLSConfig()
 				if err != nil {
 					return nil, err
 				}
@@ -152,19 +157,19 @@ func TestReaders(t *testing.T) {
 		},
 		{
 			file: "plain_acl.yml", clean: plainACLFile, want: "密码-12345678", read: func(name string) (any, error) {
-				var parsed plainACL
-				in, err := readInput(nil, name, maxACLBytes)
+				var parsed plainacl.Parser
+				in, err := input.Read(nil, name, maxACLBytes)
 				if err == nil {
-					err = parsed.parse(in)
+					err = parsed.Parse(in)
 				}
-				return parsed.accounts, err
+				return parsed.Accounts, err
 			},
 			wrong: map[string]string{yaml: `unknown field "spring"`},
 		},
 		{
 			file: "order.avsc", clean: "{\"type\":\"string\",\n\"doc\":\"é\"}\n", want: "é",
 			read: func(name string) (any, error) {
-				s, err := new(schemaFile).read(new(cobra.Command), name)
+				s, err := new(schemacmd.File).Read(new(cobra.Command), name)
 				return strings.TrimSpace(s.Schema), err
 			},
 			wrong: map[string]string{"{\n\"doc\":\"\xe9\"}": "(line 2) is not valid UTF-8"},

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/duolog/duolog/cmd/duolog/settings"
 	"github.com/duolog/duolog/internal/testing/must"
 )
 
@@ -53,14 +54,14 @@ func TestFallbackConfigFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "server.properties")
 	t.Setenv("DUOLOG_FALLBACK_CONFIG", name)
 	t.Setenv("DUOLOG_FALLBACK_DATA_DIR", "/data")
-	if got := mountedFile(os.Environ()); got != "" {
+	if got := settings.MountedFile(os.Environ()); got != "" {
 		t.Errorf("without a file, %q is read", got)
 	}
 	must.OK(t, os.WriteFile(name, []byte("log.dirs=/var/lib/kafka/data\nnum.partitions=7\nnode.id=5\n"), 0o600))
 	t.Setenv("KAFKA_NODE_ID", "6")
-	file, err := openSettingsFile(mountedFile(os.Environ()), nil)
+	file, err := settings.Open(settings.MountedFile(os.Environ()), nil)
 	must.OK(t, err)
-	o, err := loadOptions(file.name, file.text, newStart().Flags(), os.Environ())
+	o, err := settings.Load(file.Name, file.Text, newStart().Flags(), os.Environ())
 	if err != nil || o.DataDir != "/var/lib/kafka/data" || o.Topics.Partitions != 7 || o.NodeID != 6 {
 		t.Errorf("directory %s, %d partitions, node %d, %v", o.DataDir, o.Topics.Partitions, o.NodeID, err)
 	}

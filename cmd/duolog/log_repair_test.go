@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/duolog/duolog/cmd/duolog/logcmd"
 	"github.com/duolog/duolog/internal/testing/must"
 )
 
@@ -48,20 +49,21 @@ func TestLogRepair(t *testing.T) {
 	corruptFiles(t, segments, numbered(3), func(data []byte, at int) { data[at+100]++ })
 	corruptFiles(t, dir+"/metadata/1/log/*.log", "orders", func(data []byte, at int) { clear(data[at-80 : at+6]) })
 	corrupt := corruptFiles(t, segments, numbered(121), func(data []byte, at int) { clear(data[at-2048 : at+2048]) })
-	want := []lostRecords{{Topic: "orders", First: 3, Last: 3, Records: 1},
+	want := []logcmd.LostRecords{{Topic: "orders", First: 3, Last: 3, Records: 1},
 		{Topic: "orders", First: 120, Last: 121, Records: 2}}
 
 	code, stdout, stderr := command(t, "log", "repair", "--data-dir", dir, "--dry-run")
 	if code != 0 || fields(stdout, "orders") != "orders 0 3-3 1" {
 		t.Fatalf("dry run: code %d, %s%s", code, stdout, stderr)
 	}
-	var report repairReport
+	var report logcmd.RepairReport
 	code, stdout, stderr = command(t, "log", "repair", "--data-dir", dir, "-o", "json")
 	if err := json.Unmarshal([]byte(stdout), &report); err != nil || code != 0 || !slices.Equal(report.Lost, want) {
 		t.Fatalf("code %d, %s%s", code, stdout, stderr)
 	}
 	for name, data := range corrupt {
-		if kept, err := os.ReadFile(filepath.Join(report.Originals, below(dir, name))); !bytes.Equal(kept, data) {
+		if kept, err := os.ReadFile(filepath.Join(report.Originals, strings.TrimPrefix(name, dir))); !bytes.Equal(kept,
+			data) {
 			t.Errorf("the original of %s is not kept: %v", name, err)
 		}
 	}

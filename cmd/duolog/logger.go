@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 )
 
@@ -41,7 +42,7 @@ func sanitizeAttr(_ []string, a slog.Attr) slog.Attr {
 type controlEscaper struct{ to io.Writer }
 
 func (e controlEscaper) Write(line []byte) (int, error) {
-	if _, err := e.to.Write(escapeControls(line)); err != nil {
+	if _, err := e.to.Write(output.EscapeControls(line)); err != nil {
 		return 0, err
 	}
 	return len(line), nil

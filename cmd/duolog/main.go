@@ -17,6 +17,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/dial"
+	"github.com/duolog/duolog/cmd/duolog/logcmd"
+	"github.com/duolog/duolog/cmd/duolog/mirrorcmd"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/schemacmd"
+	"github.com/duolog/duolog/cmd/duolog/suggest"
 	"github.com/duolog/duolog/internal/buildinfo"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
@@ -25,7 +32,7 @@ import (
 // version can be overridden by the linker.
 var version = buildinfo.Version
 
-func init() { clientID = "duolog " + version }
+func init() { dial.ClientID = "duolog " + version }
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -54,10 +61,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err == nil {
 		return 0
 	}
-	err = errorWithConnection(cmd, err)
+	err = cli.ErrorWithConnection(cmd, err)
 	message := text.RedactURLs(strings.ReplaceAll(err.Error(), "\n", "; "))
 	if !cmd.DisableFlagParsing && wantsJSON(args) {
-		_ = writeJSON(stderr, errorOutput{errorCode(err), strings.TrimPrefix(message, "usage: ")}, "")
+		_ = output.WriteJSON(stderr, errorOutput{errorCode(err), strings.TrimPrefix(message, "usage: ")}, "")
 	} else {
 		fmt.Fprintln(stderr, "duolog: "+text.Escape(message))
 	}
@@ -84,7 +91,7 @@ type errorOutput struct {
 }
 
 func errorCode(err error) string {
-	if isDenied(err) {
+	if dial.IsDenied(err) {
 		return "forbidden"
 	}
 	return cmp.Or(map[error]string{
@@ -125,17 +132,17 @@ func newRoot() *cobra.Command {
 		newDelay(),
 		newTxn(),
 		newMQTT(),
-		newMirror(),
+		mirrorcmd.New(),
 		newUser(),
 		newACL(),
 		newTLS(),
 		newQuota(),
-		newSchema(),
+		schemacmd.New(),
 		newConfig(),
 		newQuorum(),
 		newUpgrade(),
 		newBench(),
-		newLog(),
+		logcmd.New(),
 		newBackup(),
 		newRestore(),
 		newVersion(),
@@ -154,14 +161,14 @@ func newRoot() *cobra.Command {
 		if err := checkOutput(cmd); err != nil {
 			return err
 		}
-		return prepareConnection(cmd)
+		return cli.PrepareConnection(cmd)
 	}
 	root.Version = version
 	root.SetVersionTemplate("duolog {{.Version}}\n")
-	root.SetGlobalNormalizationFunc(normalizeFlag)
-	acceptDays(root)
-	addAliases(root)
-	addSuggestions(root)
+	root.SetGlobalNormalizationFunc(suggest.NormalizeFlag)
+	cli.AcceptDays(root)
+	suggest.AddAliases(root)
+	suggest.AddSuggestions(root)
 	return root
 }
 
@@ -174,15 +181,15 @@ func checkOutput(cmd *cobra.Command) error {
 }
 
 func newVersion() *cobra.Command {
-	out := &Printer{}
+	out := &output.Printer{}
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return out.printf(cmd.OutOrStdout(), map[string]string{"version": version}, "duolog %s", version)
+			return out.Printf(cmd.OutOrStdout(), map[string]string{"version": version}, "duolog %s", version)
 		},
 	}
-	out.addOutputFlag(cmd.Flags())
+	out.AddOutputFlag(cmd.Flags())
 	return cmd
 }

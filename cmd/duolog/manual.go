@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"github.com/duolog/duolog/cmd/duolog/cli"
 )
 
 // A build with this tag generates the man pages: go run -tags manual ./cmd/duolog manual DIR.
@@ -15,7 +17,7 @@ func init() {
 		return &cobra.Command{
 			Use:   "manual DIR",
 			Short: "Write a manual page for each command",
-			Args:  exactly("a directory"),
+			Args:  cli.Exactly("a directory"),
 			RunE: func(cmd *cobra.Command, args []string) error {
 				root := cmd.Root()
 				root.RemoveCommand(cmd)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/duolog/duolog/cmd/duolog/doctor"
 	"github.com/duolog/duolog/protocol/mirrorapi"
 )
 
@@ -28,7 +29,7 @@ func TestCommandsOfFindingsResolveThem(t *testing.T) {
 			if code == 0 {
 				return names
 			}
-			for _, f := range slices.DeleteFunc(v.Findings, isAccepted) {
+			for _, f := range slices.DeleteFunc(v.Findings, func(f mirrorapi.Finding) bool { return f.Accepted }) {
 				if !f.Temporary || strings.HasPrefix(f.Name, "paused") {
 					names = append(names, f.Name)
 					target.ok(strings.Fields(f.Command)[1:]...)
@@ -45,7 +46,7 @@ func TestCommandsOfFindingsResolveThem(t *testing.T) {
 	target.ok("topic", "create", "taken")
 	source.ok("topic", "create", "taken")
 	target.fails(1, "[config:orders:retention.ms]", "mirror", "promote", "old")
-	if f := findings(t, 0, "--bootstrap", target.bootstrap)["mirror old"]; f.Verdict != verdictWarning {
+	if f := findings(t, 0, "--bootstrap", target.bootstrap)["mirror old"]; f.Verdict != doctor.Warning {
 		t.Errorf("doctor: %+v", f)
 	}
 	target.ok("mirror", "pause", "old", "--topic", "orders")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/duolog/duolog/cmd/duolog/doctor"
 	"github.com/duolog/duolog/cmd/duolog/workload"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/mqtt"
@@ -55,7 +56,7 @@ func TestMQTTCommands(t *testing.T) {
 	for listener, want := range map[string]string{
 		"MQTT": "accepts an MQTT session", "MQTT_WS": "accepts an MQTT session", "SASL_MQTT": "requires authentication",
 	} {
-		if f := found["node 1, listener "+listener]; f.Verdict != verdictOK || !strings.Contains(f.Message, want) {
+		if f := found["node 1, listener "+listener]; f.Verdict != doctor.OK || !strings.Contains(f.Message, want) {
 			t.Errorf("doctor on %s: %+v", listener, f)
 		}
 	}
@@ -72,13 +73,5 @@ func TestMQTTCommands(t *testing.T) {
 		if result.Records != want {
 			t.Errorf("bench %s counts %d, want %d", workloadFlags, result.Records, want)
 		}
-	}
-}
-
-func TestDoctorComparesMQTTRules(t *testing.T) {
-	d := &doctor{nodeSettings: map[int32]map[string]string{1: {"mqtt.topic.rules": "a/#=a"}, 2: {}, 3: {}}}
-	d.compareMQTT()
-	if len(d.findings) != 1 || !strings.Contains(d.findings[0].Message, `"a/#=a" on node 1`) {
-		t.Errorf("findings are %+v, want one about the differing rules", d.findings)
 	}
 }

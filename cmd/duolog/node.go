@@ -12,6 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/dial"
+	"github.com/duolog/duolog/cmd/duolog/output"
 )
 
 func newNode() *cobra.Command {
@@ -19,7 +22,7 @@ func newNode() *cobra.Command {
 		Use:   "node",
 		Short: "List, rebalance, drain and remove the nodes of the cluster",
 	}
-	env := newEnv(cmd)
+	env := cli.NewEnv(cmd)
 	cmd.AddCommand(newNodeList(env), newNodeDrain(env), newNodeRebalance(env), withNode(env, &cobra.Command{
 		Use: "remove NODE", Example: "  duolog node remove 3",
 		Short: "Unregister a permanently stopped node; its replicas and its vote move to other nodes",
@@ -27,7 +30,7 @@ func newNode() *cobra.Command {
 	return cmd
 }
 
-func newNodeList(env *Env) *cobra.Command {
+func newNodeList(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List all nodes, including those not serving clients",
@@ -35,12 +38,12 @@ func newNodeList(env *Env) *cobra.Command {
 REACHABLE shows whether the node's Kafka address accepts a connection from this machine now.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				nodes, err := listNodes(ctx, c)
 				if err != nil {
 					return err
 				}
-				return env.print(cmd.OutOrStdout(), nodes, func(w io.Writer) error { return writeNodes(w, nodes) })
+				return env.Print(cmd.OutOrStdout(), nodes, func(w io.Writer) error { return writeNodes(w, nodes) })
 			})
 		},
 	}
@@ -64,7 +67,7 @@ func listNodes(ctx context.Context, c *admin.Client) ([]listedNode, error) {
 	for i, n := range nodes {
 		listed[i].Node = n
 		if n.Host != "" {
-			probes.Go(func() { listed[i].Reachable = new(accepts(ctx, listed[i].address())) })
+			probes.Go(func() { listed[i].Reachable = new(dial.Accepts(ctx, listed[i].address())) })
 		}
 	}
 	probes.Wait()
@@ -72,33 +75,34 @@ func listNodes(ctx context.Context, c *admin.Client) ([]listedNode, error) {
 }
 
 func writeNodes(w io.Writer, nodes []listedNode) error {
-	table := newTable(w, "NODE", "ROLES", "RACK", "KAFKA ADDRESS", "SERVING", "REACHABLE")
+	table := output.NewTable(w, "NODE", "ROLES", "RACK", "KAFKA ADDRESS", "SERVING", "REACHABLE")
 	for _, n := range nodes {
 		address, reachable := "-", "-"
 		if n.Reachable != nil {
 			address = n.address()
-			reachable = yesNo(*n.Reachable)
+			reachable = output.YesNo(*n.Reachable)
 		}
-		table.row(n.ID, orDash(strings.Join(n.Roles, ",")), orDash(n.Rack), address, yesNo(!n.Hidden), reachable)
+		table.Row(n.ID, output.OrDash(strings.Join(n.Roles, ",")), output.OrDash(n.Rack), address,
+			output.YesNo(!n.Hidden), reachable)
 	}
-	return table.flush()
+	return table.Flush()
 }
 
 // withNode completes cmd as a command that runs do on one node and then prints done.
 func withNode(
-	env *Env, cmd *cobra.Command, done string, do func(context.Context, *admin.Client, int32) error,
+	env *cli.Env, cmd *cobra.Command, done string, do func(context.Context, *admin.Client, int32) error,
 ) *cobra.Command {
-	cmd.Args = exactly("a node id")
+	cmd.Args = cli.Exactly("a node id")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		id, err := nodeID(args[0])
 		if err != nil {
 			return err
 		}
-		return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+		return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 			if err := do(ctx, c, id); err != nil {
 				return aboutNode(id, err)
 			}
-			return env.printf(cmd.OutOrStdout(), map[string]any{"node": id, "now": done}, "node %d %s", id, done)
+			return env.Printf(cmd.OutOrStdout(), map[string]any{"node": id, "now": done}, "node %d %s", id, done)
 		})
 	}
 	return cmd

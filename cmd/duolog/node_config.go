@@ -12,6 +12,8 @@ import (
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/kraft/controller"
 )
 
@@ -30,7 +32,7 @@ unset.`,
   duolog config diff
   duolog config check server.properties`,
 	}
-	env := newEnv(cmd)
+	env := cli.NewEnv(cmd)
 	get := newConfigShow(env, "get [KEY…]", "Show all settings, or the named ones", cobra.ArbitraryArgs, true)
 	get.Example = "  duolog config get\n  duolog config get num.partitions fileReservedTime -o json"
 	diff := newConfigShow(env, "diff", "Show non-default settings and their sources", cobra.NoArgs, false)
@@ -68,13 +70,13 @@ func isAlias(c admin.Config) bool {
 	return ok && alias != nil
 }
 
-func newConfigShow(env *Env, use, short string, args cobra.PositionalArgs, all bool) *cobra.Command {
+func newConfigShow(env *cli.Env, use, short string, args cobra.PositionalArgs, all bool) *cobra.Command {
 	return &cobra.Command{
 		Use:   use,
 		Short: short,
 		Args:  args,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				names := canonicalNames(args)
 				configs, err := c.NodeConfigs(ctx, names...)
 				if err != nil {
@@ -120,7 +122,7 @@ func unknownKey(name string) error {
 	return fmt.Errorf("unknown setting %q; duolog config get lists all settings", name)
 }
 
-func newConfigSet(env *Env) *cobra.Command {
+func newConfigSet(env *cli.Env) *cobra.Command {
 	var everywhere bool
 	cmd := &cobra.Command{
 		Use:   "set KEY=VALUE…",
@@ -131,10 +133,10 @@ Changes take effect immediately and persist across restarts until they are unset
 startup are rejected.`,
 		Example: `  duolog config set num.partitions=8 log.level=debug
   duolog config set advertised.listeners=PLAINTEXT://localhost:32781,ROCKETMQ://localhost:32782`,
-		Args:              atLeast("KEY=VALUE"),
+		Args:              cli.AtLeast("KEY=VALUE"),
 		ValidArgsFunction: completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			values, err := configValues(args)
+			values, err := cli.ConfigValues(args)
 			if err != nil {
 				return err
 			}
@@ -145,13 +147,13 @@ startup are rejected.`,
 	return cmd
 }
 
-func newConfigUnset(env *Env) *cobra.Command {
+func newConfigUnset(env *cli.Env) *cobra.Command {
 	var everywhere bool
 	cmd := &cobra.Command{
 		Use:               "unset KEY…",
 		Short:             "Remove dynamic settings",
 		Example:           "  duolog config unset num.partitions",
-		Args:              atLeast("a setting name"),
+		Args:              cli.AtLeast("a setting name"),
 		ValidArgsFunction: completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return changeSettings(env, cmd, everywhere, admin.Changes(nil, args))
@@ -162,12 +164,12 @@ func newConfigUnset(env *Env) *cobra.Command {
 }
 
 // changeSettings applies changes and prints the resulting values.
-func changeSettings(env *Env, cmd *cobra.Command, everywhere bool, changes []admin.ConfigChange) error {
+func changeSettings(env *cli.Env, cmd *cobra.Command, everywhere bool, changes []admin.ConfigChange) error {
 	var names []string
 	for _, c := range changes {
 		names = append(names, c.Name)
 	}
-	return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+	return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 		if err := c.AlterNode(ctx, everywhere, changes...); err != nil {
 			return err
 		}
@@ -193,7 +195,7 @@ type explanation struct {
 	Given      string   `json:"whenGiven,omitempty"` // how a Kafka-only or RocketMQ-only setting is handled
 }
 
-func newConfigExplain(env *Env) *cobra.Command {
+func newConfigExplain(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain KEY",
 		Short: "Describe a setting, its current value and its source",
@@ -202,7 +204,7 @@ current value and source. The last two require a running node. For a Kafka or Ro
 have, describe what duolog does instead.`,
 		Example: "  duolog config explain log.retention.ms\n  duolog config explain fileReservedTime\n  " +
 			"duolog config explain min.insync.replicas",
-		Args:              exactly("a setting name"),
+		Args:              cli.Exactly("a setting name"),
 		ValidArgsFunction: completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, _, ok := config.FindSetting(args[0])
@@ -212,13 +214,13 @@ have, describe what duolog does instead.`,
 					return unknownKey(args[0])
 				}
 				e := explanation{Name: args[0], Meaning: f.Doc, Given: f.Handling()}
-				return env.print(cmd.OutOrStdout(), e, e.write)
+				return env.Print(cmd.OutOrStdout(), e, e.write)
 			}
 			e := explanation{
 				Name: s.Name, Meaning: s.Doc, Allowed: s.Range(), Unit: s.Unit, Default: s.Default(),
 				Holds: s.TakesEffect(), OtherNames: s.OtherNames(),
 			}
-			err := env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			err := env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				configs, err := c.NodeConfigs(ctx, s.Name)
 				if err == nil && len(configs) == 1 {
 					e.Value = configs[0].Value
@@ -230,17 +232,17 @@ have, describe what duolog does instead.`,
 			if err != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "current value unavailable:", err)
 			}
-			return env.print(cmd.OutOrStdout(), e, e.write)
+			return env.Print(cmd.OutOrStdout(), e, e.write)
 		},
 	}
 }
 
 func (e explanation) write(w io.Writer) error {
 	fmt.Fprintf(w, "%s\n%s\n\n", e.Name, e.Meaning)
-	table := newTable(w)
+	table := output.NewTable(w)
 	line := func(description, is string) {
 		if is != "" {
-			table.row(description, untruncated(is))
+			table.Row(description, output.Untruncated(is))
 		}
 	}
 	line("allowed", e.Allowed)
@@ -252,5 +254,5 @@ func (e explanation) write(w io.Writer) error {
 		line("now", strings.TrimSpace(*e.Value+" "+e.Unit))
 		line("set by", e.SetBy)
 	}
-	return table.flush()
+	return table.Flush()
 }

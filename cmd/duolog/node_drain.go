@@ -10,12 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
 )
 
-func newNodeDrain(env *Env) *cobra.Command {
+func newNodeDrain(env *cli.Env) *cobra.Command {
 	var wait time.Duration
 	var cancel bool
 	cmd := &cobra.Command{
@@ -27,14 +28,14 @@ depends on the node. That includes RocketMQ clients, which refresh their routes 
 Afterwards stop the node and run "duolog node remove NODE". The drain continues if this command is interrupted; run
 it again to keep waiting. A drained node receives no replicas until the drain is cancelled.`,
 		Example: "  duolog node drain 2\n  duolog node drain 2 --cancel",
-		Args:    exactly("a node id"),
+		Args:    cli.Exactly("a node id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := nodeID(args[0])
 			if err != nil {
 				return err
 			}
 			partitions := 0
-			err = env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			err = env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if cancel {
 					partitions, err = c.CancelDrain(ctx, id)
 				} else {
@@ -66,8 +67,8 @@ it again to keep waiting. A drained node receives no replicas until the drain is
 }
 
 // awaitDrained returns nil only when the node can be stopped.
-func awaitDrained(env *Env, cmd *cobra.Command, id image.NodeID, wait time.Duration) error {
-	err := env.poll(cmd, wait, func(ctx context.Context, c *admin.Client) (waiting string, err error) {
+func awaitDrained(env *cli.Env, cmd *cobra.Command, id image.NodeID, wait time.Duration) error {
+	err := env.Poll(cmd, wait, func(ctx context.Context, c *admin.Client) (waiting string, err error) {
 		report, err := c.Placement(ctx, false)
 		if err != nil {
 			return "", err
@@ -88,41 +89,4 @@ func awaitDrained(env *Env, cmd *cobra.Command, id image.NodeID, wait time.Durat
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "node %d can be stopped, and then removed\n", id)
 	return err
-}
-
-const pollInterval = 500 * time.Millisecond
-
-// poll calls check until it returns an empty wait reason, and prints each new reason to standard error. Elections and
-// restarts are normal during a long operation, so retriable errors do not stop it.
-func (env *Env) poll(
-	cmd *cobra.Command, wait time.Duration, check func(context.Context, *admin.Client) (string, error),
-) error {
-	progress, stop := startActivity(cmd, "waiting for the cluster")
-	defer stop()
-	for until, shown := time.Now().Add(wait), ""; ; {
-		waiting, connected := "", false
-		err := env.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
-			connected = true
-			waiting, err = check(ctx, c)
-			return err
-		})
-		switch {
-		case err != nil && shown != "" && (!connected || admin.Kind(err) == admin.ErrUnavailable) &&
-			cmd.Context().Err() == nil:
-			waiting = err.Error()
-		case err != nil || waiting == "":
-			return err
-		}
-		if time.Now().After(until) {
-			return fmt.Errorf("after %v, %s", wait, waiting)
-		}
-		if waiting != shown {
-			fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", waiting)
-			progress.set("%s", waiting)
-			shown = waiting
-		}
-		if err := pause(cmd.Context(), pollInterval); err != nil {
-			return err
-		}
-	}
 }

@@ -7,18 +7,19 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/summary"
 	"github.com/duolog/duolog/internal/text"
-	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
 )
 
-func newNodeRebalance(env *Env) *cobra.Command {
+func newNodeRebalance(env *cli.Env) *cobra.Command {
 	var dryRun, unpin bool
 	var wait time.Duration
 	cmd := &cobra.Command{
@@ -36,7 +37,7 @@ If this command is interrupted, the moves in progress are completed.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var report *placement.Report
-			err := env.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
+			err := env.Call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
 				if unpin && !dryRun {
 					report, err = c.ChangePlacement(ctx, placement.Request{Operation: placement.Unpin})
 				} else {
@@ -50,7 +51,7 @@ If this command is interrupted, the moves in progress are completed.`,
 			if err != nil {
 				return fmt.Errorf("rebalance: %w", err)
 			}
-			return env.print(cmd.OutOrStdout(), report, func(w io.Writer) error { return printPlacement(w, report) })
+			return env.Print(cmd.OutOrStdout(), report, func(w io.Writer) error { return printPlacement(w, report) })
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the placement and the planned moves, and change nothing")
@@ -61,8 +62,8 @@ If this command is interrupted, the moves in progress are completed.`,
 }
 
 // rebalance starts one move after another, and returns the report of the balanced cluster.
-func rebalance(env *Env, cmd *cobra.Command, wait time.Duration) (report *placement.Report, err error) {
-	err = env.poll(cmd, wait, func(ctx context.Context, c *admin.Client) (waiting string, err error) {
+func rebalance(env *cli.Env, cmd *cobra.Command, wait time.Duration) (report *placement.Report, err error) {
+	err = env.Poll(cmd, wait, func(ctx context.Context, c *admin.Client) (waiting string, err error) {
 		if report, err = c.ChangePlacement(ctx, placement.Request{Operation: placement.Rebalance}); err != nil {
 			return "", err
 		}
@@ -78,7 +79,7 @@ func rebalance(env *Env, cmd *cobra.Command, wait time.Duration) (report *placem
 // partitionWork describes what the partition balancer has left to do, or returns "".
 func partitionWork(r *placement.Report) string {
 	if len(r.Moving) > 0 {
-		return summarizeMoves(r.Moving)
+		return summary.Moves(r.Moving)
 	}
 	if len(r.PartitionMoves) > 0 {
 		return text.Count(len(r.PartitionMoves), "partition move") + " left"
@@ -92,16 +93,17 @@ func partitionWork(r *placement.Report) string {
 }
 
 func printPlacement(w io.Writer, r *placement.Report) error {
-	nodes := newTable(w, "NODE", "RACK", "REPLICAS", "LEADERS", "SIZE", "DRAINED", "SLOTS", "PARTITIONS")
+	nodes := output.NewTable(w, "NODE", "RACK", "REPLICAS", "LEADERS", "SIZE", "DRAINED", "SLOTS", "PARTITIONS")
 	for _, n := range r.Nodes {
-		nodes.row(n.ID, cmp.Or(n.Rack, "-"), n.Replicas, n.Leaders, mebibytes(float64(n.Bytes)), yesNo(n.Drained),
+		nodes.Row(n.ID, cmp.Or(n.Rack, "-"), n.Replicas, n.Leaders, output.Mebibytes(float64(n.Bytes)),
+			output.YesNo(n.Drained),
 			n.Slots, n.Partitions)
 	}
-	err := nodes.flush()
+	err := nodes.Flush()
 	fmt.Fprintln(w)
 	for _, s := range r.Shards {
 		if s.Pinned {
-			fmt.Fprintf(w, "shard %s is pinned to nodes %s\n", s.Name, nodeList(s.Replicas))
+			fmt.Fprintf(w, "shard %s is pinned to nodes %s\n", s.Name, output.NodeList(s.Replicas))
 		}
 		if s.Surplus {
 			fmt.Fprintf(w, "shard %s is surplus, and is to be emptied and retired\n", s.Name)
@@ -126,19 +128,10 @@ func printPlacement(w io.Writer, r *placement.Report) error {
 	if len(partitions) > 0 {
 		fmt.Fprintln(w)
 	}
-	moves := newTable(w, "SHARD", "FROM", "TO", "REASON", "TO COPY")
+	moves := output.NewTable(w, "SHARD", "FROM", "TO", "REASON", "TO COPY")
 	for _, m := range r.Moves {
-		moves.row(cmp.Or(m.Shard, "(new)"), cmp.Or(nodeList(m.From), "-"), nodeList(m.To), m.Reason,
-			mebibytes(float64(m.Bytes)))
+		moves.Row(cmp.Or(m.Shard, "(new)"), cmp.Or(output.NodeList(m.From), "-"), output.NodeList(m.To), m.Reason,
+			output.Mebibytes(float64(m.Bytes)))
 	}
-	return errors.Join(err, moves.flush())
-}
-
-// nodeList keeps the order, because the first node is the preferred leader.
-func nodeList(nodes []image.NodeID) string {
-	ids := make([]string, len(nodes))
-	for i, id := range nodes {
-		ids[i] = fmt.Sprint(id)
-	}
-	return strings.Join(ids, ",")
+	return errors.Join(err, moves.Flush())
 }

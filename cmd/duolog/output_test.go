@@ -9,6 +9,7 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/testing/must"
 )
 
@@ -48,31 +49,11 @@ func TestNamesAreEscaped(t *testing.T) {
 			}
 		}
 		b.Reset()
-		must.OK(t, writeJSON(&b, name, ""))
+		must.OK(t, output.WriteJSON(&b, name, ""))
 		var again string
 		if err := json.Unmarshal([]byte(b.String()), &again); err != nil ||
 			again != strings.ToValidUTF8(name, "\ufffd") || indexControl(b.String()) >= 0 {
 			t.Errorf("%.20q as JSON is %.50q and reads %.20q, %v", name, b.String(), again, err)
 		}
 	}
-}
-
-// TestTableWritesAreBuffered checks that a large table is not written cell by cell.
-func TestTableWritesAreBuffered(t *testing.T) {
-	w := &countingWriter{}
-	table := newTable(w, "A", "B")
-	for range 1000 {
-		table.row("a", "b")
-	}
-	if err := table.flush(); err != nil || w.writes > 10 || w.bytes < 4000 {
-		t.Errorf("%d writes of %d bytes, %v", w.writes, w.bytes, err)
-	}
-}
-
-type countingWriter struct{ writes, bytes int }
-
-func (w *countingWriter) Write(b []byte) (int, error) {
-	w.writes++
-	w.bytes += len(b)
-	return len(b), nil
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/summary"
 	"github.com/duolog/duolog/kraft/placement"
 )
 
@@ -26,23 +29,23 @@ The balancer also moves partitions by itself.`,
   duolog partition move orders 3 --node 2
   duolog partition moves`,
 	}
-	env := newEnv(cmd)
+	env := cli.NewEnv(cmd)
 	for _, sub := range []*cobra.Command{newPartitionList(env), newPartitionMove(env), newPartitionCancel(env),
 		newPartitionUnpin(env)} {
-		cmd.AddCommand(env.withCompletion(sub, topicNames))
+		cmd.AddCommand(env.WithCompletion(sub, cli.TopicNames))
 	}
 	cmd.AddCommand(newPartitionMoves(env))
 	return cmd
 }
 
-func newPartitionList(env *Env) *cobra.Command {
+func newPartitionList(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list TOPIC",
 		Short:   "List a topic's partitions with their shards and RocketMQ addresses",
 		Example: "  duolog partition list orders",
-		Args:    exactly("a topic name"),
+		Args:    cli.Exactly("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				all, err := c.PartitionPlacements(ctx, args[0])
 				if err != nil {
 					return err
@@ -53,20 +56,20 @@ func newPartitionList(env *Env) *cobra.Command {
 	}
 }
 
-func newPartitionMoves(env *Env) *cobra.Command {
+func newPartitionMoves(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "moves",
 		Short:   "Show the progress of all partition moves",
 		Example: "  duolog partition moves",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				report, err := c.Placement(ctx, false)
 				if err != nil {
 					return err
 				}
 				moves := append([]placement.PartitionMoveReport{}, report.Moving...)
-				return env.print(cmd.OutOrStdout(), moves, func(w io.Writer) error {
+				return env.Print(cmd.OutOrStdout(), moves, func(w io.Writer) error {
 					if len(moves) > 0 {
 						return printPartitionMoves(w, moves)
 					}
@@ -78,7 +81,7 @@ func newPartitionMoves(env *Env) *cobra.Command {
 	}
 }
 
-func newPartitionMove(env *Env) *cobra.Command {
+func newPartitionMove(env *cli.Env) *cobra.Command {
 	var to admin.MoveTarget
 	var node int32
 	var wait time.Duration
@@ -110,7 +113,7 @@ shard, which costs RocketMQ clients one more hop.`,
 				return fmt.Errorf("%w: give either --shard or --node", admin.ErrUsage)
 			}
 			var placed []admin.PartitionPlacement
-			err = env.call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
+			err = env.Call(cmd, func(ctx context.Context, c *admin.Client) (err error) {
 				placed, err = c.MovePartitions(ctx, args[0], partitions, to)
 				return err
 			})
@@ -134,13 +137,13 @@ shard, which costs RocketMQ clients one more hop.`,
 
 // awaitMoves returns the placement of partitions after their moves, or an error if one has not reached its target.
 func awaitMoves(
-	env *Env, cmd *cobra.Command, started []admin.PartitionPlacement, wait time.Duration,
+	env *cli.Env, cmd *cobra.Command, started []admin.PartitionPlacement, wait time.Duration,
 ) (placed []admin.PartitionPlacement, err error) {
 	var partitions []int32
 	for _, p := range started {
 		partitions = append(partitions, p.Partition)
 	}
-	err = env.poll(cmd, wait, func(ctx context.Context, c *admin.Client) (_ string, err error) {
+	err = env.Poll(cmd, wait, func(ctx context.Context, c *admin.Client) (_ string, err error) {
 		if placed, err = c.PartitionPlacements(ctx, started[0].Topic, partitions...); err != nil {
 			return "", err
 		}
@@ -153,12 +156,12 @@ func awaitMoves(
 					p.Partition, p.Shard)
 			}
 		}
-		return summarizeMoves(moving), nil
+		return summary.Moves(moving), nil
 	})
 	return placed, err
 }
 
-func newPartitionCancel(env *Env) *cobra.Command {
+func newPartitionCancel(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "cancel TOPIC [PARTITION…]",
 		Short: "Cancel the moves of some or all of a topic's partitions",
@@ -166,31 +169,31 @@ func newPartitionCancel(env *Env) *cobra.Command {
 
 Cancelling a move of the balancer pins the partition, so that the move does not start again.`,
 		Example: "  duolog partition cancel orders 3",
-		Args:    atLeast("a topic name"),
+		Args:    cli.AtLeast("a topic name"),
 		RunE:    changePartitions(env, (*admin.Client).CancelMoves),
 	}
 }
 
-func newPartitionUnpin(env *Env) *cobra.Command {
+func newPartitionUnpin(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "unpin TOPIC [PARTITION…]",
 		Short:   "Let the balancer move some or all of a topic's partitions again",
 		Example: "  duolog partition unpin orders 3",
-		Args:    atLeast("a topic name"),
+		Args:    cli.AtLeast("a topic name"),
 		RunE:    changePartitions(env, (*admin.Client).UnpinPartitions),
 	}
 }
 
 // changePartitions runs a command whose arguments are a topic and any number of its partitions.
 func changePartitions(
-	env *Env, change func(*admin.Client, context.Context, string, ...int32) ([]admin.PartitionPlacement, error),
+	env *cli.Env, change func(*admin.Client, context.Context, string, ...int32) ([]admin.PartitionPlacement, error),
 ) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		partitions, err := partitionNumbers(args[1:])
 		if err != nil {
 			return err
 		}
-		return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+		return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 			placed, err := change(c, ctx, args[0], partitions...)
 			if err != nil {
 				return err
@@ -214,56 +217,25 @@ func partitionNumbers(args []string) (partitions []int32, err error) {
 	return partitions, nil
 }
 
-func printPlacements(env *Env, cmd *cobra.Command, all []admin.PartitionPlacement) error {
-	return env.print(cmd.OutOrStdout(), all, func(w io.Writer) error {
-		t := newTable(w, "PARTITION", "SHARD", "QUEUE ID", "NODES", "PINNED", "ROCKETMQ BROKER", "MOVE")
+func printPlacements(env *cli.Env, cmd *cobra.Command, all []admin.PartitionPlacement) error {
+	return env.Print(cmd.OutOrStdout(), all, func(w io.Writer) error {
+		t := output.NewTable(w, "PARTITION", "SHARD", "QUEUE ID", "NODES", "PINNED", "ROCKETMQ BROKER", "MOVE")
 		for _, p := range all {
 			move := "-"
 			if p.Move != nil {
-				move = fmt.Sprintf("to %s, %s", p.Move.To, moveProgress(p.Move.Progress))
+				move = fmt.Sprintf("to %s, %s", p.Move.To, summary.MoveProgress(p.Move.Progress))
 			}
 			broker := cmp.Or(p.Broker, p.Shard) // older nodes report none
-			t.row(p.Partition, p.Shard, p.QueueID, nodeList(p.Replicas), yesNo(p.Pinned), broker, move)
+			t.Row(p.Partition, p.Shard, p.QueueID, output.NodeList(p.Replicas), output.YesNo(p.Pinned), broker, move)
 		}
-		return t.flush()
+		return t.Flush()
 	})
 }
 
 func printPartitionMoves(w io.Writer, moves []placement.PartitionMoveReport) error {
-	t := newTable(w, "TOPIC", "PARTITION", "FROM", "TO", "REASON", "SIZE", "STATE")
+	t := output.NewTable(w, "TOPIC", "PARTITION", "FROM", "TO", "REASON", "SIZE", "STATE")
 	for _, m := range moves {
-		t.row(m.Topic, m.Partition, m.From, m.To, m.Reason, size(m.Bytes), moveProgress(m.Progress))
+		t.Row(m.Topic, m.Partition, m.From, m.To, m.Reason, output.Size(m.Bytes), summary.MoveProgress(m.Progress))
 	}
-	return t.flush()
-}
-
-func moveProgress(p placement.Progress) string {
-	text := string(p.State)
-	if p.State == placement.Copying && p.Bytes > 0 {
-		text += fmt.Sprintf(" %d%%", min(100*p.Copied/p.Bytes, 99))
-	}
-	if p.Detail != "" {
-		text += ": " + p.Detail
-	}
-	return text
-}
-
-// summarizeMoves describes moves in one line, by the first that has started. It returns "" for none.
-func summarizeMoves(moves []placement.PartitionMoveReport) string {
-	if len(moves) == 0 {
-		return ""
-	}
-	first := moves[0]
-	for _, m := range moves {
-		if m.State != placement.Queued {
-			first = m
-			break
-		}
-	}
-	text := fmt.Sprintf("partition %d of %s to %s, %s", first.Partition, first.Topic, first.To,
-		moveProgress(first.Progress))
-	if len(moves) > 1 {
-		text += fmt.Sprintf(" (and %d more)", len(moves)-1)
-	}
-	return text
+	return t.Flush()
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/testing/must"
-	"github.com/duolog/duolog/kraft/placement"
 )
 
 func TestPartitionCommands(t *testing.T) {
@@ -106,17 +105,5 @@ func TestBackupDuringPartitionMove(t *testing.T) {
 			t.Errorf("restored after %q, the topic does not have 4 records: %s", step, got)
 		}
 		restored.stop()
-	}
-}
-
-func TestDoctorExplainsKeptShards(t *testing.T) {
-	for want, shards := range map[string][]placement.ShardReport{
-		"RocketMQ clients address partitions by the broker names b": {{Name: "a"}, {Name: "b", Addresses: 1}},
-		"partitions cannot leave b":                                 {{Name: "a"}, {Name: "b", Blocked: 1}},
-		"partitions are pinned":                                     {{Name: "a"}, {Name: "b"}},
-	} {
-		if got := keptShards(&placement.Report{Shards: shards}); !strings.HasPrefix(got, want) {
-			t.Errorf("got %q, want %q", got, want)
-		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/duolog/duolog/cmd/duolog/cli"
 	"github.com/duolog/duolog/internal/testing/manual"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/kraft/image"
@@ -245,12 +246,12 @@ func checkMessage(root *cobra.Command, message string) (count int, problems []er
 		if end := clauseEnd.FindStringIndex(clause); end != nil {
 			clause = clause[:end[0]]
 		}
-		cmd, length := commandAt(root, clause)
+		cmd, length := cli.CommandAt(root, clause)
 		rest := strings.Fields(clause[length:])
 		var err error
 		switch {
 		case cmd == nil && resemblesCommand(root, rest),
-			cmd != nil && isCommandGroup(cmd) && len(rest) > 0 && plainWord.MatchString(rest[0]) &&
+			cmd != nil && cli.IsCommandGroup(cmd) && len(rest) > 0 && plainWord.MatchString(rest[0]) &&
 				!article.MatchString(before):
 			err = fmt.Errorf("unknown command")
 		case cmd != nil && !cmd.DisableFlagParsing:
@@ -306,7 +307,7 @@ func checkArguments(cmd *cobra.Command, words []string, isInstruction bool) erro
 		operands = operands[:len(operands)-1]
 	}
 	switch {
-	case isCommandGroup(cmd), slices.Contains(operands, anyValues), cmd.ValidateArgs(operands) == nil:
+	case cli.IsCommandGroup(cmd), slices.Contains(operands, anyValues), cmd.ValidateArgs(operands) == nil:
 		return nil
 	case len(operands) > 0:
 		return fmt.Errorf("wrong arguments; the syntax is %s", cmd.UseLine())

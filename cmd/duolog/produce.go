@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -76,7 +78,7 @@ A missing topic is created with num.partitions partitions, unless rocketmq.auto.
   duolog produce orders '{"id":42}' --value-schema orders-value
   duolog produce images --file logo.png
   duolog consume orders --exit-at-end -o json | duolog produce copy --input json`,
-		Args: atLeast("a topic name"),
+		Args: cli.AtLeast("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := p.check(cmd, args[1:]); err != nil {
 				return err
@@ -148,7 +150,7 @@ func (p *produceFlags) check(cmd *cobra.Command, messages []string) (err error) 
 	if p.delimiter, err = unescapeFlag("delimiter", p.delimiter); err != nil {
 		return err
 	}
-	if _, err := keyValues(p.headers); err != nil {
+	if _, err := cli.KeyValues(p.headers); err != nil {
 		return err
 	}
 	add := func(name, value string) { p.common = append(p.common, message.Header{Key: name, Value: []byte(value)}) }
@@ -184,10 +186,10 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string, messages []string) 
 
 	source := p.source(cmd.InOrStdin(), cmd.ErrOrStderr(), messages)
 	stdin, _ := cmd.InOrStdin().(io.Writer)
-	bulk := source.stream && !isTerminal(stdin)
+	bulk := source.stream && !output.IsTerminal(stdin)
 	o := admin.WriterOptions{Partitioner: p.partitioner, Partition: p.queue, Broker: p.broker, Codec: p.codec}
 	out := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
-	listed := !p.quiet && (p.output == "json" || !bulk || !isTerminal(cmd.OutOrStdout()))
+	listed := !p.quiet && (p.Format == "json" || !bulk || !output.IsTerminal(cmd.OutOrStdout()))
 	if listed {
 		o.Stored = func(locations []admin.Sent) { p.writeLocations(out, locations) }
 	}
@@ -196,10 +198,10 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string, messages []string) 
 		return err
 	}
 	stopProgress := func() {}
-	if bulk && !p.quiet && !(listed && isTerminal(cmd.OutOrStdout())) {
-		stopProgress = startProgress(cmd.ErrOrStderr(), func(elapsed time.Duration) string {
+	if bulk && !p.quiet && !(listed && output.IsTerminal(cmd.OutOrStdout())) {
+		stopProgress = output.StartProgress(cmd.ErrOrStderr(), func(elapsed time.Duration) string {
 			return describeWritten(w.Progress(), elapsed)
-		}).stop
+		}).Stop
 	}
 	began, read := time.Now(), make(chan error, 1)
 	go func() { read <- source.read(p.encode, w.Add) }() // a read of standard input cannot be cancelled
@@ -215,7 +217,7 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string, messages []string) 
 	if err != nil || inputErr != nil {
 		return produceError(source.unit, written, err, inputErr)
 	}
-	if source.stream && !p.quiet && p.output != "json" {
+	if source.stream && !p.quiet && p.Format != "json" {
 		fmt.Fprintln(cmd.ErrOrStderr(), describeWritten(written, time.Since(began)))
 	}
 	if err := out.Flush(); err != nil && !isBrokenPipe(err) {
@@ -229,8 +231,8 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string, messages []string) 
 func (p *produceFlags) writeLocations(out *bufio.Writer, locations []admin.Sent) {
 	for _, at := range locations {
 		switch {
-		case p.output == "json":
-			_ = writeJSON(out, at, "")
+		case p.Format == "json":
+			_ = output.WriteJSON(out, at, "")
 		case p.delay > 0:
 			fmt.Fprintf(out, "%s: delayed by %v\n", at.Topic, p.delay)
 		default:

@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/input"
 	"github.com/duolog/duolog/internal/charset"
 	"github.com/duolog/duolog/internal/strictjson"
 	"github.com/duolog/duolog/internal/text"
@@ -66,15 +66,15 @@ func (p *produceFlags) source(stdin io.Reader, stderr io.Writer, messages []stri
 		return &messageSource{unit: "message", stream: true, next: p.jsonMessages(stdin, stderr)}
 	case len(p.files) > 0:
 		return each("file", p.files, func(name string) (*admin.Input, error) {
-			file, err := readInput(stdin, name, maxInputBytes)
+			file, err := input.Read(stdin, name, maxInputBytes)
 			if err != nil {
 				return nil, err
 			}
 			if p.valueSchema == "" {
-				return p.parse(file.data)
+				return p.parse(file.Data)
 			}
-			value, err := file.text("JSON")
-			if err = cmp.Or(err, file.checkEncoding(value)); err != nil {
+			value, err := file.Text("JSON")
+			if err = cmp.Or(err, file.CheckEncoding(value)); err != nil {
 				return nil, err
 			}
 			return p.parse([]byte(value))
@@ -124,7 +124,7 @@ func (p *produceFlags) lineMessages(stdin io.Reader) func() (*admin.Input, error
 	}
 	lines := bufio.NewScanner(stdin)
 	lines.Buffer(make([]byte, 64<<10), maxInputBytes)
-	lines.Split((&lineSplitter{delimiter: []byte(p.delimiter)}).split)
+	lines.Split((&input.LineSplitter{Delimiter: []byte(p.delimiter)}).Split)
 	skipBlank := p.skipBlank || p.separator != "" || p.tombstone || p.valueSchema != "" // no key, or no JSON
 	return func() (*admin.Input, error) {
 		switch more := lines.Scan(); {
@@ -139,38 +139,6 @@ func (p *produceFlags) lineMessages(stdin io.Reader) func() (*admin.Input, error
 		}
 		return nil, io.EOF
 	}
-}
-
-// lineSplitter splits at a delimiter or, without one, at LF, CRLF and CR. It returns a line as soon as its first
-// terminating byte has arrived.
-type lineSplitter struct {
-	delimiter []byte
-	afterCR   bool
-	searched  int // bytes of the current line that are known to hold no terminator
-}
-
-func (s *lineSplitter) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
-	if s.afterCR && len(data) > 0 && data[0] == '\n' {
-		advance, data = 1, data[1:]
-	}
-	rest, width := data[s.searched:], max(len(s.delimiter), 1)
-	var at int
-	if len(s.delimiter) > 0 {
-		at = bytes.Index(rest, s.delimiter)
-	} else {
-		at = slices.IndexFunc(rest, func(b byte) bool { return b == '\n' || b == '\r' })
-	}
-	switch {
-	case at >= 0:
-		at += s.searched
-		s.afterCR, s.searched = len(s.delimiter) == 0 && data[at] == '\r', 0
-		return advance + at + width, data[:at], nil
-	case atEOF && len(data) > 0:
-		s.afterCR, s.searched = false, 0
-		return advance + len(data), data, nil
-	}
-	s.searched = max(len(data)-width+1, 0)
-	return 0, nil, nil
 }
 
 // jsonMessages reads a sequence of JSON objects, such as JSON Lines, or one array of them.

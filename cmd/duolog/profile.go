@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,6 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/input"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/profile"
 	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/text"
 )
@@ -29,10 +32,10 @@ profile. A flag overrides its environment variable, such as DUOLOG_BOOTSTRAP or 
 profile. Profiles are stored in duolog/profiles.yaml in the user's configuration directory.`,
 		Example: "  duolog profile set local -b 127.0.0.1:19092\n  duolog profile use local",
 	}
-	out := &Printer{}
-	out.addOutputFlag(cmd.PersistentFlags())
+	out := &output.Printer{}
+	out.AddOutputFlag(cmd.PersistentFlags())
 	set := &cobra.Command{
-		Use: "set NAME", Short: "Create a profile or change its options", Args: exactly("a profile name"),
+		Use: "set NAME", Short: "Create a profile or change its options", Args: cli.Exactly("a profile name"),
 		Long: `Create a profile or change its options. An empty value removes an option. The first profile becomes the
 current one.
 
@@ -42,9 +45,9 @@ standard input and stored in the profile, which only you can read.`,
   duolog profile set prod -b broker.example:9093 --tls-ca ca.pem --login alice --login-password-file alice.txt
   duolog profile set staging --command-config client.properties --use`,
 	}
-	set.Flags().StringP("bootstrap", "b", "", bootstrapUsage)
+	set.Flags().StringP("bootstrap", "b", "", cli.BootstrapUsage)
 	set.Flags().Bool("use", false, "also make it the current profile")
-	addSecurityOptions(set.Flags())
+	profile.AddSecurityFlags(set.Flags())
 	cmd.AddCommand(
 		withProfiles(out, set, setProfile),
 		withProfiles(out, &cobra.Command{Use: "list", Short: "List all profiles", Args: cobra.NoArgs}, listProfiles),
@@ -54,11 +57,11 @@ standard input and stored in the profile, which only you can read.`,
 		}, describeProfile),
 		withProfiles(out, &cobra.Command{
 			Use: "use NAME", Short: `Make a profile the current one; "none" selects no profile`,
-			Example: "  duolog profile use prod", Args: exactly("a profile name"),
+			Example: "  duolog profile use prod", Args: cli.Exactly("a profile name"),
 		}, useProfile),
 		withProfiles(out, &cobra.Command{
 			Use: "delete NAME", Short: "Delete a profile", Example: "  duolog profile delete prod",
-			Args: exactly("a profile name"),
+			Args: cli.Exactly("a profile name"),
 		}, deleteProfile),
 	)
 	return cmd
@@ -66,16 +69,17 @@ standard input and stored in the profile, which only you can read.`,
 
 // withProfiles completes cmd as a command that runs do on the profile file and prints the result.
 func withProfiles(
-	out *Printer, cmd *cobra.Command, do func(cmd *cobra.Command, f *profileFile, name string) (result, error),
+	out *output.Printer, cmd *cobra.Command,
+	do func(cmd *cobra.Command, f *profile.File, name string) (output.Result, error),
 ) *cobra.Command {
 	cmd.ValidArgsFunction = func(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
-		if f, err := readProfiles(); err == nil {
+		if f, err := profile.ReadFile(); err == nil {
 			names = slices.Sorted(maps.Keys(f.Profiles))
 		}
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		f, err := readProfiles()
+		f, err := profile.ReadFile()
 		if err != nil {
 			return err
 		}
@@ -83,40 +87,41 @@ func withProfiles(
 		if err != nil {
 			return err
 		}
-		return out.print(cmd.OutOrStdout(), r.value, r.text)
+		return out.Print(cmd.OutOrStdout(), r.Value, r.Text)
 	}
 	return cmd
 }
 
 var profileName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@-]{0,63}$`)
 
-func setProfile(cmd *cobra.Command, f *profileFile, name string) (result, error) {
-	if !profileName.MatchString(name) || name == noProfile {
-		return result{}, fmt.Errorf(`%w: invalid profile name %q; use up to 64 letters, digits and "._@-", but not %q`,
-			admin.ErrUsage, name, noProfile)
+func setProfile(cmd *cobra.Command, f *profile.File, name string) (output.Result, error) {
+	if !profileName.MatchString(name) || name == profile.None {
+		return output.Result{},
+			fmt.Errorf(`%w: invalid profile name %q; use up to 64 letters, digits and "._@-", but not %q`,
+				admin.ErrUsage, name, profile.None)
 	}
-	changes := optionsInFlags(cmd.Flags())
-	if file := changes["login-password-file"]; file == "-" || isStream(file) { // it cannot be read again later
-		password, err := readPassword(cmd.InOrStdin(), "--login-password-file", file)
+	changes := profile.FromFlags(cmd.Flags())
+	if file := changes["login-password-file"]; file == "-" || input.IsStream(file) { // it cannot be read again later
+		password, err := input.ReadPassword(cmd.InOrStdin(), "--login-password-file", file)
 		if err != nil {
-			return result{}, err
+			return output.Result{}, err
 		}
-		changes[passwordOption], changes["login-password-file"] = password, ""
+		changes[profile.PasswordOption], changes["login-password-file"] = password, ""
 	}
-	for _, option := range fileOptions {
+	for _, option := range profile.FileOptions {
 		if file := changes[option]; file != "" {
 			err := checkOptionFile(option, file)
 			if err == nil {
 				changes[option], err = filepath.Abs(file)
 			}
 			if err != nil {
-				return result{}, fmt.Errorf("%w: --%s: %w", admin.ErrUsage, option, err)
+				return output.Result{}, fmt.Errorf("%w: --%s: %w", admin.ErrUsage, option, err)
 			}
 		}
 	}
-	o := connectionOptions{}
+	o := profile.Options{}
 	maps.Copy(o, f.Profiles[name])
-	o.override(changes)
+	o.Override(changes)
 	maps.DeleteFunc(o, func(_, value string) bool { return value == "" })
 	if use, _ := cmd.Flags().GetBool("use"); use || len(f.Profiles) == 0 {
 		f.Current = name
@@ -126,104 +131,96 @@ func setProfile(cmd *cobra.Command, f *profileFile, name string) (result, error)
 	if f.Current != name {
 		advice = "; select it with duolog profile use " + shell.Quote(name)
 	}
-	return resultf(f.show(name), "saved %s%s", name, advice), f.write()
+	return output.Resultf(showProfile(f, name), "saved %s%s", name, advice), f.Write()
 }
 
 // checkOptionFile reads the file of an option as a command would, so that a profile does not refer to a wrong file.
 func checkOptionFile(option, file string) (err error) {
 	switch option {
 	case "command-config":
-		_, err = optionsInProperties(file)
+		_, err = profile.FromProperties(file)
 	case "login-password-file":
-		_, err = readInput(nil, file, maxFileBytes)
+		_, err = input.Read(nil, file, input.MaxFileBytes)
 	default:
-		_, _, err = readCredential(file)
+		_, _, err = input.ReadCredential(file)
 	}
 	return err
 }
 
-// isStream reports whether a file is a pipe or a device.
-func isStream(file string) bool {
-	info, err := os.Stat(file)
-	return err == nil && !info.Mode().IsRegular() || file == "/dev/stdin"
-}
-
 // shownProfile is a profile without its password.
 type shownProfile struct {
-	Name    string            `json:"name"`
-	Current bool              `json:"current"`
-	Options connectionOptions `json:"options"`
+	Name    string          `json:"name"`
+	Current bool            `json:"current"`
+	Options profile.Options `json:"options"`
 }
 
-func (f *profileFile) show(name string) shownProfile {
-	shown := shownProfile{name, name == f.inUse(), connectionOptions{}}
-	for _, option := range optionNames {
+func showProfile(f *profile.File, name string) shownProfile {
+	shown := shownProfile{name, name == f.InUse(), profile.Options{}}
+	for _, option := range profile.OptionNames {
 		if value, ok := f.Profiles[name][option]; ok {
 			shown.Options[option] = text.RedactURLs(value)
 		}
 	}
-	if shown.Options[passwordOption] != "" {
-		shown.Options[passwordOption] = text.Hidden
+	if shown.Options[profile.PasswordOption] != "" {
+		shown.Options[profile.PasswordOption] = text.Hidden
 	}
 	return shown
 }
 
-// inUse returns the name of the profile that commands use without --profile.
-func (f *profileFile) inUse() string { return cmp.Or(os.Getenv(profileVariable), f.Current, noProfile) }
-
-func listProfiles(_ *cobra.Command, f *profileFile, _ string) (result, error) {
+func listProfiles(_ *cobra.Command, f *profile.File, _ string) (output.Result, error) {
 	all := []shownProfile{}
 	for _, name := range slices.Sorted(maps.Keys(f.Profiles)) {
-		all = append(all, f.show(name))
+		all = append(all, showProfile(f, name))
 	}
-	return result{all, func(w io.Writer) error {
-		table := newTable(w, "PROFILE", "CURRENT", "BOOTSTRAP", "LOGIN")
+	return output.Result{Value: all, Text: func(w io.Writer) error {
+		table := output.NewTable(w, "PROFILE", "CURRENT", "BOOTSTRAP", "LOGIN")
 		for _, p := range all {
-			table.row(p.Name, yesNo(p.Current), orDash(p.Options["bootstrap"]), orDash(p.Options["login"]))
+			table.Row(p.Name, output.YesNo(p.Current), output.OrDash(p.Options["bootstrap"]),
+				output.OrDash(p.Options["login"]))
 		}
-		return table.flush()
+		return table.Flush()
 	}}, nil
 }
 
-func describeProfile(_ *cobra.Command, f *profileFile, name string) (result, error) {
-	name = cmp.Or(name, f.inUse())
-	if name == noProfile {
-		return resultf(nil, "no profile is in use"), nil
+func describeProfile(_ *cobra.Command, f *profile.File, name string) (output.Result, error) {
+	name = cmp.Or(name, f.InUse())
+	if name == profile.None {
+		return output.Resultf(nil, "no profile is in use"), nil
 	}
-	_, err := f.get(name)
-	shown := f.show(name)
-	return result{shown, func(w io.Writer) error {
-		fmt.Fprintf(w, "%s   in %s\n", text.Name(name), text.Escape(f.path))
-		table := newTable(w, "OPTION", "VALUE")
+	_, err := f.Get(name)
+	shown := showProfile(f, name)
+	return output.Result{Value: shown, Text: func(w io.Writer) error {
+		fmt.Fprintf(w, "%s   in %s\n", text.Name(name), text.Escape(f.Path))
+		table := output.NewTable(w, "OPTION", "VALUE")
 		for _, option := range slices.Sorted(maps.Keys(shown.Options)) {
-			table.row(option, untruncated(shown.Options[option]))
+			table.Row(option, output.Untruncated(shown.Options[option]))
 		}
-		return table.flush()
+		return table.Flush()
 	}}, err
 }
 
-func useProfile(cmd *cobra.Command, f *profileFile, name string) (result, error) {
+func useProfile(cmd *cobra.Command, f *profile.File, name string) (output.Result, error) {
 	f.Current = ""
-	if name != noProfile {
-		if _, err := f.get(name); err != nil {
-			return result{}, err
+	if name != profile.None {
+		if _, err := f.Get(name); err != nil {
+			return output.Result{}, err
 		}
 		f.Current = name
 	}
-	if f.inUse() != name {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is set and overrides the current profile\n", profileVariable)
+	if f.InUse() != name {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is set and overrides the current profile\n", profile.Variable)
 	}
-	return resultf(map[string]string{"current": name}, "using %s", text.Name(name)), f.write()
+	return output.Resultf(map[string]string{"current": name}, "using %s", text.Name(name)), f.Write()
 }
 
-func deleteProfile(_ *cobra.Command, f *profileFile, name string) (result, error) {
+func deleteProfile(_ *cobra.Command, f *profile.File, name string) (output.Result, error) {
 	if _, ok := f.Profiles[name]; !ok {
-		_, err := f.get(name)
-		return result{}, err
+		_, err := f.Get(name)
+		return output.Result{}, err
 	}
 	delete(f.Profiles, name)
 	if f.Current == name {
 		f.Current = ""
 	}
-	return resultf(map[string]string{"deleted": name}, "deleted %s", text.Name(name)), f.write()
+	return output.Resultf(map[string]string{"deleted": name}, "deleted %s", text.Name(name)), f.Write()
 }

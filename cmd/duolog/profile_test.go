@@ -9,7 +9,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/input"
+	"github.com/duolog/duolog/cmd/duolog/profile"
 	"github.com/duolog/duolog/internal/testing/must"
 )
 
@@ -17,7 +19,7 @@ import (
 func useProfiles(t *testing.T) string {
 	dir := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", dir)
-	t.Setenv(profileVariable, "")
+	t.Setenv(profile.Variable, "")
 	return filepath.Join(dir, "duolog", "profiles.yaml")
 }
 
@@ -98,42 +100,27 @@ func TestOptionPrecedence(t *testing.T) {
 		{"COMMAND_CONFIG=" + properties, "-b flag:1", "bootstrap=flag:1 login= tls=false"},
 	} {
 		t.Run("", func(t *testing.T) {
-			must.OK(t, replaceFile(useProfiles(t), []byte("current: a\nprofiles:\n"+
+			must.OK(t, input.ReplaceFile(useProfiles(t), []byte("current: a\nprofiles:\n"+
 				"  a: {bootstrap: 'profile:1', tls-ca: ca, login: alice, login-password: p}"), 0o600))
 			if name, value, ok := strings.Cut(test.environment, "="); ok {
-				t.Setenv(ownPrefix+name, value)
+				t.Setenv(profile.VariablePrefix+name, value)
 			}
-			d, flags := &Env{}, pflag.NewFlagSet("", pflag.ContinueOnError)
-			d.addFlags(flags)
+			d, flags := &cli.Env{}, pflag.NewFlagSet("", pflag.ContinueOnError)
+			d.AddFlags(flags)
 			must.OK(t, flags.Parse(strings.Fields(test.flags)))
-			must.OK(t, resolveConnection(t.Context(), flags))
-			want, _ := keyValues(strings.Fields(test.want))
-			delete(d.options, "command-config")
-			if !maps.Equal(map[string]string(d.options), want) {
-				t.Errorf("%+v: %v", test, d.options)
+			must.OK(t, cli.ResolveConnection(t.Context(), flags))
+			want, _ := cli.KeyValues(strings.Fields(test.want))
+			delete(d.Options, "command-config")
+			if !maps.Equal(map[string]string(d.Options), want) {
+				t.Errorf("%+v: %v", test, d.Options)
 			}
 			if want["bootstrap"] == "" {
 				want["bootstrap"] = strings.Join([]string{noNode, noNode, noNode}, ",")
 			}
-			if d.bootstrap != want["bootstrap"] {
-				t.Errorf("%+v: the address is %s", test, d.bootstrap)
+			if d.Bootstrap != want["bootstrap"] {
+				t.Errorf("%+v: the address is %s", test, d.Bootstrap)
 			}
 		})
-	}
-}
-
-func TestNodeIgnoresClientVariables(t *testing.T) {
-	environ := []string{profileVariable + "=x"}
-	for _, name := range optionNames {
-		environ = append(environ, variableOf(name)+"=x")
-	}
-	if given, err := readEnvironment(environ); err != nil || len(given) > 0 {
-		t.Errorf("%v, %v", given, err)
-	}
-	for _, name := range config.SettingNames() {
-		if isClientVariable(environment(ownPrefix, name)) {
-			t.Errorf("a client variable hides the setting %s", name)
-		}
 	}
 }
 

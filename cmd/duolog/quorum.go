@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/summary"
 	"github.com/duolog/duolog/internal/ticks"
 )
 
@@ -20,7 +22,7 @@ func newQuorum() *cobra.Command {
 		Use:   "quorum",
 		Short: "Show the metadata quorum and change its voters",
 	}
-	env := newEnv(cmd)
+	env := cli.NewEnv(cmd)
 	add := &cobra.Command{Use: "add NODE", Short: "Promote an observer to voter", Example: "  duolog quorum add 4"}
 	remove := &cobra.Command{
 		Use: "remove NODE", Short: "Demote a voter to observer", Example: "  duolog quorum remove 1",
@@ -52,48 +54,26 @@ func awaitDemotion(ctx context.Context, c *admin.Client, id int32) error {
 		ctx.Err())
 }
 
-func newQuorumStatus(env *Env) *cobra.Command {
+func newQuorumStatus(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the leader, voters and observers with their replication lag",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				q, err := c.Quorum(ctx)
 				if err != nil && len(q.Voters) == 0 {
 					return fmt.Errorf("describing the metadata quorum: %w", err)
 				}
-				printing := env.print(cmd.OutOrStdout(), q, func(w io.Writer) error { return printQuorum(w, &q) })
+				printing := env.Print(cmd.OutOrStdout(), q, func(w io.Writer) error { return printQuorum(w, &q) })
 				if err != nil {
-					err = fmt.Errorf("the metadata quorum has no leader: start %s", nodeNames(inactiveVoters(&q), "or"))
+					err = fmt.Errorf("the metadata quorum has no leader: start %s",
+						output.NodeNames(summary.InactiveVoters(&q), "or"))
 				}
 				return errors.Join(err, printing)
 			})
 		},
 	}
-}
-
-// inactiveVoters returns the voters that are not responding.
-func inactiveVoters(q *admin.Quorum) (nodes []int32) {
-	for _, v := range q.Voters {
-		if !v.Active && v.ID != q.Leader {
-			nodes = append(nodes, v.ID)
-		}
-	}
-	return nodes
-}
-
-// nodeNames formats "node 1" or "nodes 1, 2 and 3"; conjunction precedes the last id.
-func nodeNames(nodes []int32, conjunction string) string {
-	switch len(nodes) {
-	case 0:
-		return "the missing nodes"
-	case 1:
-		return fmt.Sprintf("node %d", nodes[0])
-	}
-	last := len(nodes) - 1
-	return fmt.Sprintf("nodes %s %s %d", strings.Join(strings.Split(numbers(nodes[:last]), ","), ", "), conjunction,
-		nodes[last])
 }
 
 func printQuorum(w io.Writer, q *admin.Quorum) error {
@@ -102,7 +82,7 @@ func printQuorum(w io.Writer, q *admin.Quorum) error {
 	} else {
 		fmt.Fprintf(w, "led by node %d in epoch %d, committed up to %d\n", q.Leader, q.Epoch, q.Committed)
 	}
-	table := newTable(w, "NODE", "ROLE", "LOG END", "LAG", "ACTIVE")
+	table := output.NewTable(w, "NODE", "ROLE", "LOG END", "LAG", "ACTIVE")
 	for _, part := range []struct {
 		role  string
 		nodes []admin.QuorumNode
@@ -114,15 +94,8 @@ func printQuorum(w io.Writer, q *admin.Quorum) error {
 			} else if n.Rejoining {
 				role = "rejoining"
 			}
-			table.row(n.ID, role, n.LogEnd, n.Lag, yesNo(n.Active))
+			table.Row(n.ID, role, n.LogEnd, n.Lag, output.YesNo(n.Active))
 		}
 	}
-	return table.flush()
-}
-
-func yesNo(b bool) string {
-	if b {
-		return "yes"
-	}
-	return "no"
+	return table.Flush()
 }

@@ -13,6 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/units"
 	"github.com/duolog/duolog/internal/text"
 )
 
@@ -28,7 +31,7 @@ controller_mutation_rate, and connection_creation_rate for addresses.`,
 		Example: `  duolog quota set user:billing producer_byte_rate=1048576
   duolog quota list`,
 	}
-	env := newEnv(cmd)
+	env := cli.NewEnv(cmd)
 	cmd.AddCommand(newQuotaSet(env), newQuotaList(env), newQuotaRemove(env))
 	return cmd
 }
@@ -60,7 +63,7 @@ func entityName(entity map[string]string) string {
 	return strings.Join(parts, ",")
 }
 
-func newQuotaSet(env *Env) *cobra.Command {
+func newQuotaSet(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set ENTITY LIMIT=NUMBER...",
 		Short: "Set an entity's quota",
@@ -75,51 +78,51 @@ func newQuotaSet(env *Env) *cobra.Command {
 			q := admin.Quota{Entity: entity, Limits: map[string]float64{}}
 			for _, arg := range args[1:] {
 				name, number, _ := strings.Cut(arg, "=")
-				if plain, err := plainNumber(name, strings.TrimSuffix(number, "/s")); err == nil {
+				if plain, err := units.PlainNumber(name, strings.TrimSuffix(number, "/s")); err == nil {
 					number = plain
 				}
 				if q.Limits[name], err = strconv.ParseFloat(number, 64); err != nil {
 					return fmt.Errorf("%w: %q is not of the form LIMIT=NUMBER", admin.ErrUsage, arg)
 				}
 			}
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				if err := c.SetQuota(ctx, q); err != nil {
 					return err
 				}
-				return env.printf(cmd.OutOrStdout(), q, "set quota of %s: %s", text.Escape(args[0]),
+				return env.Printf(cmd.OutOrStdout(), q, "set quota of %s: %s", text.Escape(args[0]),
 					strings.Join(args[1:], " "))
 			})
 		},
 	}
 }
 
-func newQuotaList(env *Env) *cobra.Command {
+func newQuotaList(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "List all quotas",
 		Example: "  duolog quota list",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				quotas, err := c.Quotas(ctx)
 				if err != nil {
 					return err
 				}
-				return env.print(cmd.OutOrStdout(), quotas, func(w io.Writer) error {
-					table := newTable(w, "ENTITY", "LIMIT", "VALUE")
+				return env.Print(cmd.OutOrStdout(), quotas, func(w io.Writer) error {
+					table := output.NewTable(w, "ENTITY", "LIMIT", "VALUE")
 					for _, q := range quotas {
 						for _, name := range slices.Sorted(maps.Keys(q.Limits)) {
-							table.row(entityName(q.Entity), name, strconv.FormatFloat(q.Limits[name], 'f', -1, 64))
+							table.Row(entityName(q.Entity), name, strconv.FormatFloat(q.Limits[name], 'f', -1, 64))
 						}
 					}
-					return table.flush()
+					return table.Flush()
 				})
 			})
 		},
 	}
 }
 
-func newQuotaRemove(env *Env) *cobra.Command {
+func newQuotaRemove(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove ENTITY [LIMIT...]",
 		Short:   "Remove some or all of an entity's limits",
@@ -130,7 +133,7 @@ func newQuotaRemove(env *Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				gone := args[1:]
 				if len(gone) == 0 {
 					quotas, err := c.Quotas(ctx)
@@ -149,7 +152,7 @@ func newQuotaRemove(env *Env) *cobra.Command {
 				if err := c.SetQuota(ctx, admin.Quota{Entity: entity}, gone...); err != nil {
 					return err
 				}
-				return env.printf(cmd.OutOrStdout(), map[string]any{"removed": gone}, "removed quota of %s: %s",
+				return env.Printf(cmd.OutOrStdout(), map[string]any{"removed": gone}, "removed quota of %s: %s",
 					text.Escape(args[0]), strings.Join(gone, " "))
 			})
 		},

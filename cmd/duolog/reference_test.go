@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/duolog/duolog/cmd/duolog/cli"
 	"github.com/duolog/duolog/internal/buildinfo"
 	"github.com/duolog/duolog/internal/testing/manual/generated"
 	"github.com/duolog/duolog/internal/testing/must"
@@ -31,7 +32,7 @@ func describeCommand(w *strings.Builder, cmd *cobra.Command, heading string) {
 	}
 	escape := strings.NewReplacer("|", `\|`, "<", "&lt;", "*", `\*`, "[", `\[`).Replace
 	fmt.Fprintf(w, "\n%s %s\n\n%s.\n", heading, cmd.CommandPath(), escape(cmd.Short))
-	if !isCommandGroup(cmd) {
+	if !cli.IsCommandGroup(cmd) {
 		fmt.Fprintf(w, "\n```text\nUsage: %s\n", cmd.UseLine())
 		if cmd.Long != "" && cmd.Name() != "start" { // the help of start lists settings, which have their own page
 			fmt.Fprintf(w, "\n%s\n", strings.TrimSpace(cmd.Long))

@@ -15,6 +15,8 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker/backups"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/text"
@@ -26,7 +28,7 @@ import (
 
 // restore creates a data directory from a backup.
 type restore struct {
-	Printer
+	output.Printer
 	fs        vfs.Disk
 	dataDir   string
 	extraDirs []string
@@ -38,7 +40,7 @@ type restore struct {
 	id     string // of the backup; "": the newest
 	list   bool
 
-	progress *activity
+	progress *output.Activity
 }
 
 // restoringFile marks a directory in which a restore is in progress. Until the identity file exists, no node starts
@@ -84,7 +86,7 @@ the data directory: start the node with the original's remote.log.storage settin
 original's objects, and deletes none of them unless remote.log.sole.history says that the original is gone.`,
 		Example: "  duolog restore /backups/orders --data-dir /var/lib/duolog\n  duolog start --data-dir " +
 			"/var/lib/duolog\n  duolog restore s3://backups/orders --list",
-		Args: exactly("a backup"),
+		Args: cli.Exactly("a backup"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if r.node < 0 {
 				return fmt.Errorf("%w: --node-id is %d, must not be negative", admin.ErrUsage, r.node)
@@ -103,7 +105,7 @@ original's objects, and deletes none of them unless remote.log.sole.history says
 	cmd.Flags().BoolVar(&r.list, "list", false, "list the backups instead of restoring one")
 	r.tiered.addFlags(cmd, backups.CheckAuto)
 	r.place.addReadFlags(cmd)
-	r.addOutputFlag(cmd.Flags())
+	r.AddOutputFlag(cmd.Flags())
 	return cmd
 }
 
@@ -120,7 +122,7 @@ func (r *restore) run(cmd *cobra.Command, location string) error {
 	if err != nil {
 		return err
 	}
-	progress, stop := startActivity(cmd, "reading the backup")
+	progress, stop := output.StartActivity(cmd, "reading the backup")
 	defer stop()
 	r.progress = progress
 	done, err := r.make(ctx, chosen)
@@ -133,12 +135,13 @@ func (r *restore) run(cmd *cobra.Command, location string) error {
 	if done.Warning != "" {
 		r.place.warn(done.Warning)
 	}
-	return r.printf(cmd.OutOrStdout(), done, "%s", r.describe(done))
+	return r.Printf(cmd.OutOrStdout(), done, "%s", r.describe(done))
 }
 
 // describe returns the summary of a restore, with the next steps.
 func (r *restore) describe(done *restoreResult) string {
-	summary := fmt.Sprintf("%s: restored %s of cluster %s as of %s", text.Escape(done.Directory), size(done.Bytes),
+	summary := fmt.Sprintf("%s: restored %s of cluster %s as of %s", text.Escape(done.Directory),
+		output.Size(done.Bytes),
 		text.Escape(done.Cluster), done.Time.Local().Format(time.DateTime))
 	if done.Tiered != nil {
 		summary += "; " + describeTiered(done.Tiered)
@@ -165,18 +168,18 @@ func (r *restore) printList(ctx context.Context, w io.Writer, all []backups.Back
 	if err != nil {
 		return err
 	}
-	return r.print(w, rows, func(w io.Writer) error {
-		table := newTable(w, "BACKUP", "TIME", "CLUSTER", "SIZE", "ORIGIN")
+	return r.Print(w, rows, func(w io.Writer) error {
+		table := output.NewTable(w, "BACKUP", "TIME", "CLUSTER", "SIZE", "ORIGIN")
 		for _, row := range rows {
 			at := row.Time.Local().Format(time.DateTime)
 			if row.Error != "" {
-				table.row(row.ID, at, "-", "-", "unreadable")
+				table.Row(row.ID, at, "-", "-", "unreadable")
 				r.place.warn(row.Error)
 			} else {
-				table.row(row.ID, at, row.Cluster, size(row.Bytes), cmp.Or(string(row.Origin), "-"))
+				table.Row(row.ID, at, row.Cluster, output.Size(row.Bytes), cmp.Or(string(row.Origin), "-"))
 			}
 		}
-		return table.flush()
+		return table.Flush()
 	})
 }
 
@@ -225,7 +228,7 @@ func (r *restore) make(ctx context.Context, chosen backups.Backup) (*restoreResu
 	copied := int64(0)
 	advance := func(bytes int64) {
 		copied += bytes
-		r.progress.set("%s of %s", size(copied), size(max(copied, done.Bytes)))
+		r.progress.Set("%s of %s", output.Size(copied), output.Size(max(copied, done.Bytes)))
 	}
 	for _, s := range plan.Shards {
 		if err := contents.CopyLog(ctx, s.Log, r.fs, assigned[s.ID], advance); err != nil {
@@ -287,7 +290,7 @@ func (r *restore) checkTiered(
 	checked := int64(0)
 	done.Tiered, err = checker.Run(ctx, plan, func(bytes int64) {
 		checked += bytes
-		r.progress.set("%s of tiered data verified", size(checked))
+		r.progress.Set("%s of tiered data verified", output.Size(checked))
 	})
 	for _, problem := range done.Tiered.Problems {
 		r.place.warn(problem.String())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/backups"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/image"
@@ -90,7 +91,7 @@ func (r *restore) distribute(shards []backups.Shard) (map[image.ShardID]string, 
 		})
 		if i < 0 {
 			return nil, fmt.Errorf("no directory has room for shard %s, which needs %s: %w", s.Name,
-				size(s.Log.Bytes()), vfs.ErrNoSpace)
+				output.Size(s.Log.Bytes()), vfs.ErrNoSpace)
 		}
 		used[dirs[i]] += s.Log.Bytes()
 		assigned[s.ID] = dirs[i]

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/dial"
+	"github.com/duolog/duolog/cmd/duolog/schemacmd"
 	"github.com/duolog/duolog/internal/strictjson"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
@@ -30,10 +30,10 @@ type messageDecoder struct {
 }
 
 // newDecoder needs a Dialer that has not connected, because connecting reduces its list of addresses to one.
-func newDecoder(cmd *cobra.Command, d Dialer, topic string, raw bool) *messageDecoder {
+func newDecoder(cmd *cobra.Command, d dial.Dialer, topic string, raw bool) *messageDecoder {
 	connect := func(ctx context.Context) (*admin.Registry, error) {
 		attempt := d
-		c, err := attempt.connect(ctx)
+		c, err := attempt.Connect(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -60,27 +60,14 @@ func (d *messageDecoder) decode(m *client.Message) *admin.Decoded {
 	return decoded
 }
 
-// schemaFlag matches SUBJECT[@VERSION][#MESSAGE].
-var schemaFlag = regexp.MustCompile(`^(?s)(.*?)(?:@([1-9]\d{0,8}|latest))?(?:#([\w.]+))?$`)
-
-// parseSchemaRef returns nil for an empty text.
-func parseSchemaRef(value string) *admin.SchemaRef {
-	if value == "" {
-		return nil
-	}
-	parts := schemaFlag.FindStringSubmatch(value)
-	version, _ := strconv.Atoi(parts[2]) // 0 is the latest
-	return &admin.SchemaRef{Subject: parts[1], Version: version, Message: parts[3]}
-}
-
 // loadSchemas reads the schemas of --key-schema and --value-schema.
 func (p *produceFlags) loadSchemas(cmd *cobra.Command) error {
 	if p.keySchema+p.valueSchema == "" {
 		return nil
 	}
 	env := p.Env // connecting changes it
-	return env.callRegistry(cmd, func(ctx context.Context, r *admin.Registry) (err error) {
-		p.encoder, err = r.Encoder(ctx, parseSchemaRef(p.keySchema), parseSchemaRef(p.valueSchema))
+	return env.CallRegistry(cmd, func(ctx context.Context, r *admin.Registry) (err error) {
+		p.encoder, err = r.Encoder(ctx, schemacmd.ParseRef(p.keySchema), schemacmd.ParseRef(p.valueSchema))
 		return err
 	})
 }

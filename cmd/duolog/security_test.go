@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/duolog/duolog/cmd/duolog/doctor"
+	"github.com/duolog/duolog/cmd/duolog/input"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/remoting"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
@@ -60,9 +62,9 @@ func TestToolsOnSecuredNode(t *testing.T) {
 	}
 	for _, user := range []string{"admin", "bob"} { // bob cannot sign RocketMQ requests
 		found := findings(t, 0, login(user)...)
-		for check, want := range map[string]verdict{
-			"listener ROCKETMQ": verdictOK, "listener NAMESRV": verdictOK, "memory": verdictOK,
-			"node authentication": verdictWarning, "super.users": verdictWarning,
+		for check, want := range map[string]doctor.Verdict{
+			"listener ROCKETMQ": doctor.OK, "listener NAMESRV": doctor.OK, "memory": doctor.OK,
+			"node authentication": doctor.Warning, "super.users": doctor.Warning,
 		} {
 			if got := found["node 1, "+check]; got.Verdict != want {
 				t.Errorf("%s, %s: %+v in %+v", user, check, got, found)
@@ -107,21 +109,10 @@ func TestDoctorNodeAuthentication(t *testing.T) {
 			filepath.Join(dir, "127.0.0.1.pem"), "--ssl-truststore-location", filepath.Join(dir, "ca.pem"))
 		got := findings(t, 0, "-b", n.addresses["PLAINTEXT"])["node 1, node authentication"]
 		_, log := n.stop()
-		if (got.Verdict == verdictOK) != (want == "") || !strings.Contains(got.Remedy, want) ||
+		if (got.Verdict == doctor.OK) != (want == "") || !strings.Contains(got.Remedy, want) ||
 			strings.Contains(log, "CONTROLLER listener") != (want != "") {
 			t.Errorf("%s: %+v; log: %s", setting, got, log)
 		}
-	}
-}
-
-func TestDoctorComparesSecuritySettings(t *testing.T) {
-	d := doctor{nodeSettings: map[int32]map[string]string{
-		1: {"super.users": "User:a;User:b", "authenticationEnabled": "true"},
-		2: {"super.users": "User:b; User:a", "authenticationEnabled": "false"},
-	}}
-	d.compareSecurity()
-	if len(d.findings) != 1 || !strings.Contains(d.findings[0].Message, `"false" on node 2, "true" on node 1`) {
-		t.Errorf("findings are %+v, want one about the differing setting", d.findings)
 	}
 }
 
@@ -130,7 +121,7 @@ func TestSecretsInURLsAreHidden(t *testing.T) {
 	defer issuer.Close()
 	url := strings.Replace(issuer.URL, "://", "://user:CANARY@", 1) + "/keys?key=CANARY"
 	file := filepath.Join(t.TempDir(), "server.properties")
-	must.OK(t, replaceFile(file, []byte("listeners="+freePorts+",SASL_PLAINTEXT://127.0.0.1:0\n"+
+	must.OK(t, input.ReplaceFile(file, []byte("listeners="+freePorts+",SASL_PLAINTEXT://127.0.0.1:0\n"+
 		"sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url="+url), 0o600))
 	n := startNode(t, "--data-dir", t.TempDir(), "--config", file)
 	check := func(where, output string) {

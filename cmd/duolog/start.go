@@ -20,6 +20,10 @@ import (
 	"github.com/duolog/duolog/admin/httpapi"
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/profile"
+	"github.com/duolog/duolog/cmd/duolog/resources"
+	"github.com/duolog/duolog/cmd/duolog/settings"
 	"github.com/duolog/duolog/internal/shell"
 	"github.com/duolog/duolog/internal/vfs"
 )
@@ -42,30 +46,30 @@ sources. duolog config explain KEY describes a setting.`,
 				return errors.Join(err, writeAllSettings(cmd))
 			}
 			began := time.Now()
-			file, err := openSettingsFile(cmp.Or(cmd.Flag("config").Value.String(), mountedFile(os.Environ())),
+			file, err := settings.Open(cmp.Or(cmd.Flag("config").Value.String(), settings.MountedFile(os.Environ())),
 				func(name string, text []byte) (config.Options, error) {
-					return loadOptions(name, text, cmd.Flags(), os.Environ())
+					return settings.Load(name, text, cmd.Flags(), os.Environ())
 				})
 			if err != nil {
 				return err
 			}
-			options, err := file.load(file.name, file.text)
+			options, err := file.Load(file.Name, file.Text)
 			if err != nil {
 				return err
 			}
 			options.Logger, options.Monitoring.Relog = newLogger(cmd.ErrOrStderr(), &options)
-			options.Version, options.MemoryBytes = version, limitMemory(options.Logger)
-			options.IdleProcessors = idleProcessors(vfs.Disk{}, time.Now)
+			options.Version, options.MemoryBytes = version, resources.LimitMemory(options.Logger)
+			options.IdleProcessors = resources.IdleProcessors(vfs.Disk{}, time.Now)
 			return serve(cmd.Context(), options, file, began, cmd.OutOrStdout())
 		},
 	}
-	addSettingFlags(cmd.Flags())
+	settings.AddFlags(cmd.Flags())
 	setStartHelp(cmd)
 	return cmd
 }
 
 // serve runs a node until ctx is done or the node fails. It reloads the configuration file if that is a regular file.
-func serve(ctx context.Context, options config.Options, file *settingsFile, began time.Time, stdout io.Writer) error {
+func serve(ctx context.Context, options config.Options, file *settings.File, began time.Time, stdout io.Writer) error {
 	node, err := broker.Open(ctx, options, web)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -80,8 +84,8 @@ func serve(ctx context.Context, options config.Options, file *settingsFile, bega
 	following, stop := context.WithCancel(ctx)
 	defer stop()
 	var tasks sync.WaitGroup
-	if file.regular {
-		tasks.Go(func() { file.follow(following, options.Logger, node) })
+	if file.Regular {
+		tasks.Go(func() { file.Follow(following, options.Logger, node) })
 	}
 	select {
 	case <-ctx.Done():
@@ -123,16 +127,16 @@ func announce(w io.Writer, node *broker.Broker, took time.Duration) error {
 	}
 	fmt.Fprintf(w, "duolog %s, node %d of cluster %s, data in %s\n", version, node.NodeID(), node.ClusterID(),
 		strings.Join(node.LogDirs(), ", "))
-	table := newTable(w, "LISTENER", "PROTOCOL", "BOUND", "ADVERTISED")
+	table := output.NewTable(w, "LISTENER", "PROTOCOL", "BOUND", "ADVERTISED")
 	ready, vip := fmt.Sprintf("ready in %d ms", took.Milliseconds()), node.VIPAddresses()
 	for _, a := range node.Addresses() {
-		table.row(a.Name, protocolLabel(a), a.Bound, a.Advertised)
+		table.Row(a.Name, protocolLabel(a), a.Bound, a.Advertised)
 		ready += fmt.Sprintf(" %s=%s", a.Name, a.Bound)
 		if old, ok := vip[a.Name]; ok {
-			table.row("", "RocketMQ, Java clients up to 4.5.0", old.Bound, old.Advertised)
+			table.Row("", "RocketMQ, Java clients up to 4.5.0", old.Bound, old.Advertised)
 		}
 	}
-	if err := table.flush(); err != nil {
+	if err := table.Flush(); err != nil {
 		return err
 	}
 	printDisabledProtocols(w, node.Addresses())
@@ -199,10 +203,10 @@ func printExamples(w io.Writer, addresses []broker.Address) {
 
 // withoutProfile returns the flag that keeps a command from using the TLS settings and login of the current profile.
 func withoutProfile() string {
-	if f, err := readProfiles(); err == nil && f.inUse() == noProfile {
+	if f, err := profile.ReadFile(); err == nil && f.InUse() == profile.None {
 		return ""
 	}
-	return " --profile " + noProfile
+	return " --profile " + profile.None
 }
 
 func protocolLabel(a broker.Address) string {

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/dial"
+	"github.com/duolog/duolog/cmd/duolog/profile"
 	"github.com/duolog/duolog/internal/testing/leaks"
 	"github.com/duolog/duolog/internal/testing/must"
 )
@@ -23,15 +25,15 @@ const noNode = "127.0.0.1:1"
 
 // TestMain hides the developer's node, profiles and connection variables from the tests; see useProfiles.
 func TestMain(m *testing.M) {
-	a := &defaultAddresses
-	a.kafka, a.nameServer, a.broker, a.mqtt, a.http = noNode, noNode, noNode, noNode, noNode
+	a := &dial.DefaultAddresses
+	a.Kafka, a.NameServer, a.Broker, a.MQTT, a.HTTP = noNode, noNode, noNode, noNode, noNode
 	if os.Getenv(asProgramVariable) != "" {
 		main()
 	}
-	for _, name := range optionNames {
-		_ = os.Unsetenv(variableOf(name)) // fails only for an invalid name
+	for _, name := range profile.OptionNames {
+		_ = os.Unsetenv(profile.VariableOf(name)) // fails only for an invalid name
 	}
-	if err := os.Setenv(profileVariable, noProfile); err != nil {
+	if err := os.Setenv(profile.Variable, profile.None); err != nil {
 		panic(err)
 	}
 	leaks.TestMain(m)

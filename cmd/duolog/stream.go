@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
@@ -31,16 +32,16 @@ func (s *streamFlags) flags(cmd *cobra.Command) {
 }
 
 func (s *streamFlags) openRoute(ctx context.Context, topic string, create bool) (*admin.TopicRoute, error) {
-	given := s.bootstrap // connecting replaces the list with one address
+	given := s.Bootstrap // connecting replaces the list with one address
 	return admin.OpenRoute(ctx, topic, admin.RouteOptions{
 		Create: create, RetryTimeout: s.retryTimeout,
 		Dial: func(ctx context.Context, fallback []string) (*client.Client, error) {
-			ctx, cancel := context.WithTimeout(ctx, clientTimeout)
+			ctx, cancel := context.WithTimeout(ctx, cli.Timeout)
 			defer cancel()
 			if len(fallback) > 0 {
-				s.bootstrap = given + "," + strings.Join(fallback, ",")
+				s.Bootstrap = given + "," + strings.Join(fallback, ",")
 			}
-			return s.connectRocketMQ(ctx)
+			return s.ConnectRocketMQ(ctx)
 		},
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
@@ -35,7 +37,7 @@ func newTail() *cobra.Command {
 			"consumer group.\nFor scripts, use duolog consume TOPIC.",
 		Example: "  duolog tail orders\n  duolog tail orders --tag paid -n 100 --follow=false -o json\n" +
 			"  duolog tail orders --filter \"region = 'eu' AND amount > 100\"",
-		Args: exactly("a topic name"),
+		Args: cli.Exactly("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error { return t.tail(cmd, args[0], func() {}) },
 	}
 	t.flags(cmd)
@@ -62,12 +64,12 @@ func (t *tailFlags) tail(cmd *cobra.Command, topic string, truncated func()) err
 		return fmt.Errorf("%w: --records is %d, must not be negative", admin.ErrUsage, t.records)
 	}
 	write := func(w *bufio.Writer, m *client.Message, decoded *admin.Decoded) error {
-		if t.output == "json" {
+		if t.Format == "json" {
 			shown := admin.Show(*m)
 			shown.Decoded = decoded
-			return writeJSON(w, shown, "")
+			return output.WriteJSON(w, shown, "")
 		}
-		_, err := fmt.Fprintf(w, "%-8s %s%s   %s\n", m.Location(), timestamp(m.Stored), keysAndTag(m, decoded),
+		_, err := fmt.Fprintf(w, "%-8s %s%s   %s\n", m.Location(), output.Timestamp(m.Stored), keysAndTag(m, decoded),
 			bodyText(m, decoded))
 		return err
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/input"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/auth/certificates"
 	"github.com/duolog/duolog/internal/hostport"
 )
@@ -58,7 +60,7 @@ type nodeCertificate struct {
 
 func newTLSGenerate() *cobra.Command {
 	var g certificateGenerator
-	out := &Printer{}
+	out := &output.Printer{}
 	cmd := &cobra.Command{
 		Use:   "generate HOST[,HOST…]…",
 		Short: "Generate a certificate authority and a certificate for each node",
@@ -78,13 +80,13 @@ renews certificates. Any holder of ca.key or of a node's file can join the clust
 			if err != nil {
 				return err
 			}
-			return out.print(cmd.OutOrStdout(), result, result.write)
+			return out.Print(cmd.OutOrStdout(), result, result.write)
 		},
 	}
 	cmd.Flags().StringVar(&g.dir, "dir", "tls", "directory of the CA and the certificates")
 	cmd.Flags().IntVar(&g.days, "days", 730, "validity of the node certificates, in days")
 	cmd.Flags().BoolVar(&g.renew, "renew", false, "replace existing node certificates")
-	out.addOutputFlag(cmd.Flags())
+	out.AddOutputFlag(cmd.Flags())
 	return cmd
 }
 
@@ -121,7 +123,7 @@ func (g *certificateGenerator) generate(nodes []string, now time.Time) (*generat
 		if keystore, n.Expires, err = issuer.Issue(n.Hosts, now, g.days); err != nil {
 			return nil, err
 		}
-		if err := replaceFile(n.File, keystore, 0o600); err != nil {
+		if err := input.ReplaceFile(n.File, keystore, 0o600); err != nil {
 			return nil, err
 		}
 	}
@@ -145,14 +147,14 @@ func parseHosts(list string) (hosts []string, err error) {
 
 // openCA reads the CA, after creating it if neither of its files exists.
 func (r *generatedCertificates) openCA(now time.Time) (*certificates.Issuer, error) {
-	certificateText, _, certificateErr := readCredential(r.CA)
-	keyText, _, keyErr := readCredential(r.CAKey)
+	certificateText, _, certificateErr := input.ReadCredential(r.CA)
+	keyText, _, keyErr := input.ReadCredential(r.CAKey)
 	certificate, key := []byte(certificateText), []byte(keyText)
 	err := errors.Join(certificateErr, keyErr)
 	r.CACreated = errors.Is(certificateErr, fs.ErrNotExist) && errors.Is(keyErr, fs.ErrNotExist)
 	if r.CACreated {
 		if certificate, key, err = certificates.NewCA(now); err == nil {
-			err = errors.Join(replaceFile(r.CAKey, key, 0o600), replaceFile(r.CA, certificate, 0o644))
+			err = errors.Join(input.ReplaceFile(r.CAKey, key, 0o600), input.ReplaceFile(r.CA, certificate, 0o644))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot create the CA: %w", err)
@@ -168,31 +170,13 @@ func (r *generatedCertificates) openCA(now time.Time) (*certificates.Issuer, err
 	return issuer, nil
 }
 
-// replaceFile writes a file atomically, because a running node may read it at any time.
-func replaceFile(name string, content []byte, mode fs.FileMode) error {
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		return err
-	}
-	f, err := os.CreateTemp(filepath.Dir(name), ".duolog-*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name()) // the first error takes precedence
-	}
-	return err
-}
-
 func (r *generatedCertificates) write(w io.Writer) error {
-	table := newTable(w, "FILE", "HOSTS", "EXPIRES")
+	table := output.NewTable(w, "FILE", "HOSTS", "EXPIRES")
 	for _, n := range r.Nodes {
-		table.row(untruncated(n.File), untruncated(strings.Join(n.Hosts, ",")), n.Expires.Format(time.DateOnly))
+		table.Row(output.Untruncated(n.File), output.Untruncated(strings.Join(n.Hosts, ",")),
+			n.Expires.Format(time.DateOnly))
 	}
-	if err := table.flush(); err != nil {
+	if err := table.Flush(); err != nil {
 		return err
 	}
 	origin := "the existing"

@@ -7,14 +7,15 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/units"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
 )
@@ -32,7 +33,7 @@ retention.ms=7d and retention.bytes=1GiB.`,
   duolog topic create reminders --queues 8 --config message.type=DELAY
   duolog topic describe orders -o json`,
 	}
-	env := newEnv(cmd)
+	env := cli.NewEnv(cmd)
 	cmd.AddCommand(newTopicCreate(env), newTopicList(env))
 	remove := &cobra.Command{
 		Use: "delete NAME…", Short: "Delete topics and their records",
@@ -40,14 +41,14 @@ retention.ms=7d and retention.bytes=1GiB.`,
 	}
 	for _, sub := range []*cobra.Command{
 		newTopicDescribe(env), newTopicAlter(env), newTopicConfig(env), newTopicPurge(env), newTopicTrim(env),
-		env.each(remove, topicResource.forChanging(remove), reporting("deleted", (*admin.Client).DeleteTopic)),
+		env.Each(remove, cli.TopicResource.ForChanging(remove), cli.Reporting("deleted", (*admin.Client).DeleteTopic)),
 	} {
-		cmd.AddCommand(env.withCompletion(sub, topicNames))
+		cmd.AddCommand(env.WithCompletion(sub, cli.TopicNames))
 	}
 	return cmd
 }
 
-func newTopicCreate(env *Env) *cobra.Command {
+func newTopicCreate(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME…",
 		Short: "Create topics",
@@ -61,33 +62,30 @@ func newTopicCreate(env *Env) *cobra.Command {
 		"topic config as KEY=VALUE, such as retention.ms or max.message.bytes; can be repeated")
 	ifNotExists := cmd.Flags().Bool("if-not-exists", false, "leave an existing topic unchanged instead of failing")
 	cmd.PreRunE = func(*cobra.Command, []string) (err error) {
-		t.Configs, err = configValues(*configs)
+		t.Configs, err = cli.ConfigValues(*configs)
 		return err
 	}
-	return env.each(cmd, &selection{resource: topicResource},
-		func(ctx context.Context, c *admin.Client, name string) (result, error) {
+	return env.Each(cmd, &cli.Selection{Resource: cli.TopicResource},
+		func(ctx context.Context, c *admin.Client, name string) (output.Result, error) {
 			t.Name = name
 			format := "created %s, %s"
 			switch err := c.CreateTopic(ctx, t); {
 			case errors.Is(err, kerr.TopicAlreadyExists) && *ifNotExists:
 				format = "%s already exists, %s"
 			case errors.Is(err, kerr.TopicAlreadyExists):
-				return result{}, fmt.Errorf("%w; --if-not-exists skips existing topics", err)
+				return output.Result{}, fmt.Errorf("%w; --if-not-exists skips existing topics", err)
 			case err != nil:
-				return result{}, err
+				return output.Result{}, err
 			}
 			topic, err := c.Describe(ctx, name)
 			if err != nil {
-				return result{}, fmt.Errorf("the topic exists, but cannot be described: %w", err)
+				return output.Result{}, fmt.Errorf("the topic exists, but cannot be described: %w", err)
 			}
-			return resultf(topic, format, topic.Name, text.Count(len(topic.Partitions), "partition")), nil
+			return output.Resultf(topic, format, topic.Name, text.Count(len(topic.Partitions), "partition")), nil
 		})
 }
 
-// isSystemTopic reports whether a topic holds the cluster's own state, as __consumer_offsets does.
-func isSystemTopic(t admin.Topic) bool { return t.Internal && strings.HasPrefix(t.Name, "__") }
-
-func newTopicList(env *Env) *cobra.Command {
+func newTopicList(env *cli.Env) *cobra.Command {
 	var internal bool
 	cmd := &cobra.Command{
 		Use:   "list [PATTERN…]",
@@ -98,11 +96,11 @@ RECORDS is the number of retained offsets, which include transaction markers, an
 A dash stands for an unknown value, such as the number of records in a compacted topic.`,
 		Example: "  duolog topic list\n  duolog topic list 'orders.*' -o json",
 		RunE: func(cmd *cobra.Command, patterns []string) error {
-			matches, err := matcher(patterns)
+			matches, err := cli.Matcher(patterns)
 			if err != nil {
 				return err
 			}
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				all, err := c.Topics(ctx)
 				if err != nil {
 					return err
@@ -110,12 +108,12 @@ A dash stands for an unknown value, such as the number of records in a compacted
 				topics := []admin.Topic{} // "[]", not "null"
 				for _, t := range all {
 					if (len(patterns) == 0 || matches(t.Name)) &&
-						(internal || env.output == "json" || !isSystemTopic(t)) {
+						(internal || env.Format == "json" || !cli.IsSystemTopic(t)) {
 						topics = append(topics, t)
 					}
 				}
 				c.AddUsage(ctx, topics)
-				return env.print(cmd.OutOrStdout(), topics, func(w io.Writer) error { return writeTopics(w, topics) })
+				return env.Print(cmd.OutOrStdout(), topics, func(w io.Writer) error { return writeTopics(w, topics) })
 			})
 		},
 	}
@@ -125,7 +123,7 @@ A dash stands for an unknown value, such as the number of records in a compacted
 }
 
 func writeTopics(w io.Writer, topics []admin.Topic) error {
-	table := newTable(w, "TOPIC", "PARTITIONS", "RECORDS", "SIZE")
+	table := output.NewTable(w, "TOPIC", "PARTITIONS", "RECORDS", "SIZE")
 	for _, t := range topics {
 		records, size := int64(0), "-"
 		for _, p := range t.Partitions {
@@ -137,11 +135,11 @@ func writeTopics(w io.Writer, topics []admin.Topic) error {
 			}
 		}
 		if bytes := t.Size(); bytes >= 0 {
-			size = formatBytes(bytes)
+			size = units.FormatBytes(bytes)
 		}
-		table.row(t.Name, len(t.Partitions), orNone(records), size)
+		table.Row(t.Name, len(t.Partitions), output.OrNone(records), size)
 	}
-	return table.flush()
+	return table.Flush()
 }
 
 // recordsIn returns the number of records in a partition, or -1 if its offsets are unknown or have gaps.
@@ -152,40 +150,41 @@ func recordsIn(t *admin.Topic, p *admin.Partition) int64 {
 	return p.End - p.Start
 }
 
-func newTopicDescribe(env *Env) *cobra.Command {
+func newTopicDescribe(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "describe NAME…",
 		Example: "  duolog topic describe orders -o json\n  duolog topic describe --regex 'orders.*'",
 		Short:   "Show the partitions of topics with their leaders and offsets",
 	}
-	return env.each(cmd, topicResource.forReading(cmd),
-		func(ctx context.Context, c *admin.Client, name string) (result, error) {
+	return env.Each(cmd, cli.TopicResource.ForReading(cmd),
+		func(ctx context.Context, c *admin.Client, name string) (output.Result, error) {
 			topic, err := c.Describe(ctx, name)
-			return result{topic, func(w io.Writer) error { return writeTopic(env, w, &topic) }}, err
+			return output.Result{Value: topic, Text: func(w io.Writer) error { return writeTopic(env, w, &topic) }}, err
 		})
 }
 
-func writeTopic(env *Env, w io.Writer, topic *admin.Topic) error {
+func writeTopic(env *cli.Env, w io.Writer, topic *admin.Topic) error {
 	fmt.Fprintf(w, "%s   id %s\n", topic.Name, topic.ID)
-	table := newTable(w, "PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END", "RECORDS", "IN SYNC")
+	table := output.NewTable(w, "PARTITION", "LEADER", "EPOCH", "REPLICAS", "START", "END", "RECORDS", "IN SYNC")
 	closed := 0
 	for _, p := range topic.Partitions {
 		if p.Start < 0 || p.End < 0 {
 			p.Start, p.End = -1, -1
 		}
-		table.row(p.Number, p.Leader, p.LeaderEpoch, numbers(p.Replicas), orNone(p.Start), orNone(p.End),
-			orNone(recordsIn(topic, &p)), numbers(p.InSync))
+		table.Row(p.Number, p.Leader, p.LeaderEpoch, output.Numbers(p.Replicas), output.OrNone(p.Start),
+			output.OrNone(p.End),
+			output.OrNone(recordsIn(topic, &p)), output.Numbers(p.InSync))
 		if !p.Writable() {
 			closed++
 		}
 	}
-	if err := cmp.Or(table.flush(), showCompactions(w, topic.Partitions),
+	if err := cmp.Or(table.Flush(), showCompactions(w, topic.Partitions),
 		showTiers(w, topic.Partitions)); err != nil {
 		return err
 	}
 	if closed > 0 {
 		fmt.Fprintf(w, "%s of %d unavailable for writes: a majority of replicas is unreachable (%s)\n",
-			text.Count(closed, "partition"), len(topic.Partitions), env.withConnection("see duolog doctor"))
+			text.Count(closed, "partition"), len(topic.Partitions), env.WithConnection("see duolog doctor"))
 	}
 	if topic.Lacks != "" {
 		fmt.Fprintf(w, "some offsets are unavailable: %s\n", text.Escape(topic.Lacks))
@@ -199,7 +198,8 @@ func showCompactions(w io.Writer, partitions []admin.Partition) error {
 		return nil
 	}
 	fmt.Fprintln(w)
-	table := newTable(w, "PARTITION", "COMPACTED BELOW", "BYTES BEFORE", "BYTES AFTER", "DIRTY BYTES", "LAST RUN")
+	table := output.NewTable(w, "PARTITION", "COMPACTED BELOW", "BYTES BEFORE", "BYTES AFTER", "DIRTY BYTES",
+		"LAST RUN")
 	var failed []string
 	for _, p := range partitions {
 		c := p.Compaction
@@ -210,13 +210,13 @@ func showCompactions(w io.Writer, partitions []admin.Partition) error {
 		if c.LastRound > 0 {
 			last = time.UnixMilli(c.LastRound).Format(time.DateTime)
 		}
-		table.row(p.Number, c.Until, c.BytesBefore, c.BytesAfter, c.Dirty, last)
+		table.Row(p.Number, c.Until, c.BytesBefore, c.BytesAfter, c.Dirty, last)
 		if c.Failed != "" {
 			failed = append(failed,
 				fmt.Sprintf("compaction of partition %d failed: %s", p.Number, text.Escape(c.Failed)))
 		}
 	}
-	err := table.flush()
+	err := table.Flush()
 	for _, line := range failed {
 		fmt.Fprintln(w, line)
 	}
@@ -229,43 +229,11 @@ func showTiers(w io.Writer, partitions []admin.Partition) error {
 		return nil
 	}
 	fmt.Fprintln(w)
-	table := newTable(w, "PARTITION", "LOCAL FROM", "LOCAL SIZE", "UPLOADED BELOW", "REMOTE SIZE")
+	table := output.NewTable(w, "PARTITION", "LOCAL FROM", "LOCAL SIZE", "UPLOADED BELOW", "REMOTE SIZE")
 	for _, p := range partitions {
 		if t := p.Tiers; t != nil {
-			table.row(p.Number, t.LocalStart, size(t.LocalBytes), t.RemoteEnd, size(t.RemoteBytes))
+			table.Row(p.Number, t.LocalStart, output.Size(t.LocalBytes), t.RemoteEnd, output.Size(t.RemoteBytes))
 		}
 	}
-	return table.flush()
-}
-
-// keyValues parses KEY=VALUE arguments.
-func keyValues(texts []string) (map[string]string, error) {
-	configs := map[string]string{}
-	for _, c := range texts {
-		key, value, ok := strings.Cut(c, "=")
-		if !ok {
-			return nil, fmt.Errorf("%w: %q is not of the form KEY=VALUE", admin.ErrUsage, c)
-		}
-		configs[key] = value
-	}
-	return configs, nil
-}
-
-// exactly requires exactly one argument, described by what.
-func exactly(description string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) != 1 {
-			return fmt.Errorf("%w: %s takes %s, got %d arguments", admin.ErrUsage, cmd.CommandPath(), description,
-				len(args))
-		}
-		return nil
-	}
-}
-
-func numbers(list []int32) string {
-	var texts []string
-	for _, n := range slices.Sorted(slices.Values(list)) {
-		texts = append(texts, strconv.Itoa(int(n)))
-	}
-	return strings.Join(texts, ",")
+	return table.Flush()
 }

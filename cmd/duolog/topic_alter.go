@@ -9,11 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/cmd/duolog/units"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
 )
 
-func newTopicAlter(env *Env) *cobra.Command {
+func newTopicAlter(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alter NAME…",
 		Short: "Add partitions to topics or change their configs",
@@ -30,20 +33,21 @@ clients stay in their partitions until you change the topic's ordering.partition
 	unset := cmd.Flags().StringArray("delete-config", nil, "config to reset to the node's setting; can be repeated")
 	var changes []admin.ConfigChange
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		configs, err := configValues(*set)
+		configs, err := cli.ConfigValues(*set)
 		changes = admin.Changes(configs, *unset)
 		if err == nil && *partitions == 0 && len(changes) == 0 {
 			return fmt.Errorf("%w: no changes; specify --partitions, --config or --delete-config", admin.ErrUsage)
 		}
 		return err
 	}
-	return env.each(cmd, topicResource.forChanging(cmd),
-		func(ctx context.Context, c *admin.Client, name string) (result, error) {
+	return env.Each(cmd, cli.TopicResource.ForChanging(cmd),
+		func(ctx context.Context, c *admin.Client, name string) (output.Result, error) {
 			topic, err := c.ChangeTopic(ctx, name, *partitions, changes)
 			if err == nil && *partitions != 0 {
 				explainGrowth(ctx, cmd.ErrOrStderr(), c, name, len(topic.Partitions))
 			}
-			return resultf(topic, "altered %s: %s, %s changed", name, text.Count(len(topic.Partitions), "partition"),
+			return output.Resultf(topic, "altered %s: %s, %s changed", name,
+				text.Count(len(topic.Partitions), "partition"),
 				text.Count(len(changes), "config")), err
 		})
 }
@@ -55,7 +59,7 @@ func explainGrowth(ctx context.Context, w io.Writer, c *admin.Client, name strin
 		"consumer with a backlog can receive a key's newer records first\n", shown, partitions)
 	configs, _ := c.TopicConfigs(ctx, name, image.OrderingPartitions) // the user may lack the permission
 	for _, config := range configs {
-		if limit, err := strconv.Atoi(valueOf(config.Value)); err == nil && limit > 0 && limit < partitions {
+		if limit, err := strconv.Atoi(output.ValueOf(config.Value)); err == nil && limit > 0 && limit < partitions {
 			fmt.Fprintf(w, "duolog: MQTT topic names and gRPC message groups stay in the original %s; to spread them "+
 				"when consumers have caught up, run: duolog topic alter %s --delete-config %s\n",
 				text.Count(limit, "partition"), shown, image.OrderingPartitions)
@@ -63,7 +67,7 @@ func explainGrowth(ctx context.Context, w io.Writer, c *admin.Client, name strin
 	}
 }
 
-func newTopicPurge(env *Env) *cobra.Command {
+func newTopicPurge(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "purge NAME…", Short: "Delete the records of topics and keep the topics",
 		Example: "  duolog topic purge orders\n  duolog topic purge orders --partition 0",
@@ -71,13 +75,13 @@ func newTopicPurge(env *Env) *cobra.Command {
 	partition := cmd.Flags().Int32P("partition", "p", admin.AllPartitions, "purge only this partition")
 	before := cmd.Flags().Int64("before", admin.Latest,
 		"with --partition: purge only records below this offset; see also duolog topic trim")
-	return env.each(cmd, topicResource.forChanging(cmd),
-		reporting("purged", func(c *admin.Client, ctx context.Context, name string) error {
+	return env.Each(cmd, cli.TopicResource.ForChanging(cmd),
+		cli.Reporting("purged", func(c *admin.Client, ctx context.Context, name string) error {
 			return c.PurgeTopic(ctx, name, *partition, *before)
 		}))
 }
 
-func newTopicTrim(env *Env) *cobra.Command {
+func newTopicTrim(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "trim NAME…", Short: "Delete the records below an offset",
 		Long: `Delete the records below an offset, in all partitions or the given ones. If the offset is beyond the
@@ -93,15 +97,15 @@ end of one of these partitions, the topic is not changed.`,
 		}
 		return nil
 	}
-	return env.each(cmd, topicResource.forChanging(cmd),
-		func(ctx context.Context, c *admin.Client, name string) (result, error) {
+	return env.Each(cmd, cli.TopicResource.ForChanging(cmd),
+		func(ctx context.Context, c *admin.Client, name string) (output.Result, error) {
 			trimmed, err := c.TrimTopic(ctx, name, *wanted, *offset)
-			return resultf(map[string]any{"trimmed": name, "offset": *offset, "partitions": trimmed},
+			return output.Resultf(map[string]any{"trimmed": name, "offset": *offset, "partitions": trimmed},
 				"trimmed %s below offset %d in %s", name, *offset, text.Count(len(trimmed), "partition")), err
 		})
 }
 
-func newTopicConfig(env *Env) *cobra.Command {
+func newTopicConfig(env *cli.Env) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:     "config NAME [KEY…]",
@@ -110,12 +114,12 @@ func newTopicConfig(env *Env) *cobra.Command {
 		Long: `Show a topic's configs and their sources: the topic, the node's settings or the default.
 
 Without keys, only non-default configs are shown; --all shows every config.`,
-		Args: atLeast("a topic name"),
+		Args: cli.AtLeast("a topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				configs, err := c.TopicConfigs(ctx, args[0], args[1:]...)
 				if err != nil {
-					return topicResource.explain(ctx, c, args[0], err)
+					return cli.TopicResource.Explain(ctx, c, args[0], err)
 				}
 				return printConfigs(env, cmd.OutOrStdout(), configs, all || len(args) > 1)
 			})
@@ -126,37 +130,20 @@ Without keys, only non-default configs are shown; --all shows every config.`,
 }
 
 // printConfigs prints configs, including defaults if all is set.
-func printConfigs(env *Env, w io.Writer, configs []admin.Config, all bool) error {
+func printConfigs(env *cli.Env, w io.Writer, configs []admin.Config, all bool) error {
 	shown := []admin.Config{}
 	for _, c := range configs {
 		if all || c.IsSet {
 			shown = append(shown, c)
 		}
 	}
-	return env.print(w, shown, func(w io.Writer) error {
-		table := newTable(w, "CONFIG", "VALUE", "SOURCE", "DEFAULT", "READABLE")
+	return env.Print(w, shown, func(w io.Writer) error {
+		table := output.NewTable(w, "CONFIG", "VALUE", "SOURCE", "DEFAULT", "READABLE")
 		for _, c := range shown {
-			table.row(c.Name, untruncated(valueOf(c.Value)), c.Source, untruncated(valueOf(c.Default)),
-				preescaped(withUnit(c.Name, valueOf(c.Value))))
+			table.Row(c.Name, output.Untruncated(output.ValueOf(c.Value)), c.Source,
+				output.Untruncated(output.ValueOf(c.Default)),
+				output.Preescaped(units.WithUnit(c.Name, output.ValueOf(c.Value))))
 		}
-		return table.flush()
+		return table.Flush()
 	})
-}
-
-// valueOf returns *s, or a dash if s is nil.
-func valueOf(s *string) string {
-	if s == nil {
-		return "-"
-	}
-	return *s
-}
-
-// atLeast requires at least one argument, described by what.
-func atLeast(description string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return fmt.Errorf("%w: %s takes %s", admin.ErrUsage, cmd.CommandPath(), description)
-		}
-		return nil
-	}
 }

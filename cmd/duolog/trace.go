@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
@@ -31,7 +33,7 @@ or awaited a transaction commit, which groups consumed them, and any retries and
 KEY is one of a message's KEYS, its unique id, the key of a Kafka record, or an offset message id. RocketMQ clients
 with tracing enabled add send and consume durations. Exit status 1 means that no message was found.`,
 		Example: "  duolog trace order-42\n  duolog trace order-42 --topic orders -o json",
-		Args:    exactly("a key or an id"),
+		Args:    cli.Exactly("a key or an id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if t.options.Max < 1 {
 				return fmt.Errorf("%w: --limit is %d, must be positive", admin.ErrUsage, t.options.Max)
@@ -39,20 +41,20 @@ with tracing enabled add send and consume durations. Exit status 1 means that no
 			if args[0] == "" {
 				return fmt.Errorf("%w: the key is empty", admin.ErrUsage)
 			}
-			_, stop := startActivity(cmd, "searching")
+			_, stop := output.StartActivity(cmd, "searching")
 			defer stop()
 			c, err := t.open(cmd)
 			if err != nil {
 				return err
 			}
 			defer func() { _ = c.Close() }() // read-only
-			ctx, cancel := context.WithTimeout(cmd.Context(), clientTimeout)
+			ctx, cancel := context.WithTimeout(cmd.Context(), cli.Timeout)
 			defer cancel()
 			traces, err := c.Traces(ctx, args[0], t.options)
 			if err != nil {
 				return err
 			}
-			return t.print(cmd.OutOrStdout(), admin.ShowTraces(traces), func(w io.Writer) error {
+			return t.Print(cmd.OutOrStdout(), admin.ShowTraces(traces), func(w io.Writer) error {
 				return writeTraces(w, traces)
 			})
 		},
@@ -79,15 +81,15 @@ func writeTraces(w io.Writer, traces []client.Trace) error {
 		if _, err := fmt.Fprintln(w, title); err != nil {
 			return err
 		}
-		steps := newTable(w)
+		steps := output.NewTable(w)
 		for j := range s.Steps {
 			step := &s.Steps[j]
-			writeLine(steps, timestamp(step.Time), step.Event, aboutStep(step))
+			writeLine(steps, output.Timestamp(step.Time), step.Event, aboutStep(step))
 		}
 		for _, g := range s.Groups {
 			writeLine(steps, "group "+g.Group, groupStateLabels[g.State], behind(g.Behind))
 		}
-		if err := steps.flush(); err != nil {
+		if err := steps.Flush(); err != nil {
 			return err
 		}
 	}
@@ -95,12 +97,12 @@ func writeTraces(w io.Writer, traces []client.Trace) error {
 }
 
 // writeLine writes an indented row without trailing whitespace.
-func writeLine(t *table, first, description, about string) {
+func writeLine(t *output.Table, first, description, about string) {
 	if about == "" {
-		t.row("", first, preescaped(description))
+		t.Row("", first, output.Preescaped(description))
 		return
 	}
-	t.row("", first, description, untruncated(about))
+	t.Row("", first, description, output.Untruncated(about))
 }
 
 var groupStateLabels = map[string]string{

@@ -9,18 +9,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
 // txnCommands holds the state shared by the txn subcommands.
-type txnCommands struct{ *Env }
+type txnCommands struct{ *cli.Env }
 
 func newTxn() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "txn",
 		Short: "List and resolve open transactions of either protocol",
 	}
-	v := &txnCommands{newEnv(cmd)}
+	v := &txnCommands{cli.NewEnv(cmd)}
 	cmd.AddCommand(v.list(), v.resolve(), v.describe(), v.abort())
 	return cmd
 }
@@ -37,7 +39,7 @@ func (v *txnCommands) list() *cobra.Command {
 		Example: "  duolog txn list --group order-service",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return v.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return v.CallRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				waiting, err := admin.HalfMessages(ctx, c, group, limit)
 				if err != nil {
 					return err
@@ -48,7 +50,7 @@ func (v *txnCommands) list() *cobra.Command {
 						return err
 					}
 				}
-				return v.print(cmd.OutOrStdout(), rowsOf(waiting, open), func(w io.Writer) error {
+				return v.Print(cmd.OutOrStdout(), rowsOf(waiting, open), func(w io.Writer) error {
 					if err := printPrepared(w, waiting, time.Now()); err != nil || len(open) == 0 {
 						return err
 					}
@@ -78,13 +80,13 @@ func rowsOf(waiting []admin.HalfMessage, open []admin.Transaction) []any {
 }
 
 func printPrepared(w io.Writer, waiting []admin.HalfMessage, now time.Time) error {
-	t := newTable(w, "POSITION", "AGE", "CHECKS", "TOPIC", "PARTITION", "BYTES", "KEYS", "PRODUCER GROUP")
+	t := output.NewTable(w, "POSITION", "AGE", "CHECKS", "TOPIC", "PARTITION", "BYTES", "KEYS", "PRODUCER GROUP")
 	for i := range waiting {
 		h := &waiting[i]
-		t.row(h.Location(), now.Sub(time.UnixMilli(h.Prepared)).Round(time.Second), h.Checks, h.Topic,
-			admin.PartitionOf(h.Partition, h.QueueID), h.Bytes, orDash(h.Keys), h.Group)
+		t.Row(h.Location(), now.Sub(time.UnixMilli(h.Prepared)).Round(time.Second), h.Checks, h.Topic,
+			admin.PartitionOf(h.Partition, h.QueueID), h.Bytes, output.OrDash(h.Keys), h.Group)
 	}
-	return t.flush()
+	return t.Flush()
 }
 
 func (v *txnCommands) resolve() *cobra.Command {
@@ -100,7 +102,7 @@ func (v *txnCommands) resolve() *cobra.Command {
 			if commit == rollback {
 				return fmt.Errorf("%w: specify either --commit or --rollback", admin.ErrUsage)
 			}
-			return v.callRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
+			return v.CallRocketMQ(cmd, func(ctx context.Context, c *rocketclient.Client) error {
 				for _, position := range positions {
 					if err := v.decide(ctx, cmd.OutOrStdout(), c, position, commit); err != nil {
 						return err
@@ -127,6 +129,6 @@ func (v *txnCommands) decide(
 	if commit {
 		done = "committed"
 	}
-	return v.printf(w, map[string]string{"position": position, "decision": done, "topic": topic}, "%s %s of topic %s",
+	return v.Printf(w, map[string]string{"position": position, "decision": done, "topic": topic}, "%s %s of topic %s",
 		done, position, topic)
 }

@@ -11,33 +11,35 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/dial"
+	"github.com/duolog/duolog/cmd/duolog/output"
 )
 
 // Kafka transactions are identified by transactional id, RocketMQ transactional messages by position.
 
 // openTransactions returns the Kafka transactions in progress, or none if the node has no Kafka listener.
 func (v *txnCommands) openTransactions(cmd *cobra.Command) (open []admin.Transaction, err error) {
-	err = v.call(cmd, func(ctx context.Context, c *admin.Client) error {
+	err = v.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 		open, err = c.OpenTransactions(ctx)
 		return err
 	})
-	if errors.Is(err, errNoKafka) {
+	if errors.Is(err, dial.ErrNoKafka) {
 		return nil, nil
 	}
 	return open, err
 }
 
 func printTransactions(w io.Writer, all []admin.Transaction, now time.Time) error {
-	t := newTable(w, "TRANSACTIONAL ID", "STATE", "AGE", "TIMEOUT", "PRODUCER", "COORDINATOR", "PARTITIONS")
+	t := output.NewTable(w, "TRANSACTIONAL ID", "STATE", "AGE", "TIMEOUT", "PRODUCER", "COORDINATOR", "PARTITIONS")
 	for _, x := range all {
 		age := "-"
 		if x.InProgress() {
 			age = now.Sub(time.UnixMilli(x.Started)).Round(time.Second).String()
 		}
-		t.row(x.ID, x.State, age, time.Duration(x.TimeoutMS)*time.Millisecond,
-			fmt.Sprintf("%d/%d", x.ProducerID, x.Epoch), x.Coordinator, orDash(partitionList(x.Partitions)))
+		t.Row(x.ID, x.State, age, time.Duration(x.TimeoutMS)*time.Millisecond,
+			fmt.Sprintf("%d/%d", x.ProducerID, x.Epoch), x.Coordinator, output.OrDash(partitionList(x.Partitions)))
 	}
-	return t.flush()
+	return t.Flush()
 }
 
 // partitionList formats partitions as topic-0,1.
@@ -62,12 +64,12 @@ func (v *txnCommands) describe() *cobra.Command {
 		Short:   "Describe Kafka transactional ids; all by default",
 		Example: "  duolog txn describe payments-1",
 		RunE: func(cmd *cobra.Command, ids []string) error {
-			return v.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return v.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				all, err := c.Transactions(ctx, ids...)
 				if err != nil {
 					return err
 				}
-				return v.print(cmd.OutOrStdout(), all, func(w io.Writer) error {
+				return v.Print(cmd.OutOrStdout(), all, func(w io.Writer) error {
 					return printTransactions(w, all, time.Now())
 				})
 			})
@@ -84,12 +86,12 @@ func (v *txnCommands) abort() *cobra.Command {
 		Example: "  duolog txn abort payments-1",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, ids []string) error {
-			return v.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return v.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				for _, id := range ids {
 					if err := c.AbortTransaction(ctx, id); err != nil {
 						return err
 					}
-					err := v.print(cmd.OutOrStdout(), map[string]string{"transactionalId": id, "decision": "aborted"},
+					err := v.Print(cmd.OutOrStdout(), map[string]string{"transactionalId": id, "decision": "aborted"},
 						func(w io.Writer) error {
 							_, err := fmt.Fprintf(w, "aborted %s\n", id)
 							return err

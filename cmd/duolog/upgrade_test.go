@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/duolog/duolog/cmd/duolog/doctor"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/controller"
@@ -33,7 +34,7 @@ func TestUpgradeCommands(t *testing.T) {
 	v.fails(1, `duolog: topic "o": ordering.partitions`, "topic", "create", "o", "--config", "ordering.partitions=1")
 
 	v.ok("config", "set", "upgrade.finalize.delay.ms=-1", "--all-nodes")
-	if f := findings(t, 0, "--bootstrap", v.bootstrap)["upgrade"]; f.Verdict != verdictWarning {
+	if f := findings(t, 0, "--bootstrap", v.bootstrap)["upgrade"]; f.Verdict != doctor.Warning {
 		t.Errorf("doctor: %+v", f)
 	}
 	var status upgrade.Status

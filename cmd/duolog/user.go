@@ -10,6 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
+	"github.com/duolog/duolog/cmd/duolog/cli"
+	"github.com/duolog/duolog/cmd/duolog/input"
+	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/internal/text"
 )
@@ -25,12 +28,12 @@ kafka-configs.sh --entity-type users manages the same users.`,
 		Example: `  duolog user add alice
   duolog user add billing --password-file billing.password`,
 	}
-	env := newEnv(cmd)
-	cmd.AddCommand(newUserAdd(env), newUserList(env), env.withCompletion(newUserRemove(env), userNames))
+	env := cli.NewEnv(cmd)
+	cmd.AddCommand(newUserAdd(env), newUserList(env), env.WithCompletion(newUserRemove(env), cli.UserNames))
 	return cmd
 }
 
-func newUserAdd(env *Env) *cobra.Command {
+func newUserAdd(env *cli.Env) *cobra.Command {
 	var file string
 	var iterations int32
 	var signs bool
@@ -47,7 +50,7 @@ from rocketmq.password.key.file.`,
 		Example: `  duolog user add alice
   duolog user add shop --rocketmq
   printf %s "$PASSWORD" | duolog user add billing --password-file -`,
-		Args: exactly("a user name"),
+		Args: cli.Exactly("a user name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name, result := args[0], map[string]string{"user": args[0]}
 			if iterations < scram.MinIterations || iterations > scram.MaxIterations {
@@ -57,7 +60,7 @@ from rocketmq.password.key.file.`,
 			password := rand.Text()
 			if file != "" {
 				var err error
-				if password, err = readPassword(cmd.InOrStdin(), "--password-file", file); err != nil {
+				if password, err = input.ReadPassword(cmd.InOrStdin(), "--password-file", file); err != nil {
 					return err
 				}
 			} else {
@@ -68,10 +71,10 @@ from rocketmq.password.key.file.`,
 					"%w: --iterations cannot be combined with --rocketmq, which stores the password itself",
 					admin.ErrUsage)
 			}
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				err := error(nil)
 				if signs {
-					err = admin.StoreSigningPassword(ctx, env.connectRocketMQ, name, password)
+					err = admin.StoreSigningPassword(ctx, env.ConnectRocketMQ, name, password)
 				} else {
 					err = c.SetPassword(ctx, name, password, iterations)
 				}
@@ -79,10 +82,10 @@ from rocketmq.password.key.file.`,
 					return fmt.Errorf("user %q: %w", name, err)
 				}
 				if file != "" {
-					return env.printf(cmd.OutOrStdout(), result, "set the password of user %s from %s", text.Name(name),
+					return env.Printf(cmd.OutOrStdout(), result, "set the password of user %s from %s", text.Name(name),
 						text.Name(file))
 				}
-				return env.printf(cmd.OutOrStdout(), result,
+				return env.Printf(cmd.OutOrStdout(), result,
 					"user %s has the password %s, which will not be shown again",
 					text.Name(name), password)
 			})
@@ -95,24 +98,24 @@ from rocketmq.password.key.file.`,
 	return cmd
 }
 
-func newUserList(env *Env) *cobra.Command {
+func newUserList(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "List all users, and show which are disabled",
 		Example: "  duolog user list",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return env.call(cmd, func(ctx context.Context, c *admin.Client) error {
+			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {
 				users, err := c.Users(ctx)
 				if err != nil {
 					return err
 				}
-				if err := admin.MarkDisabled(ctx, env.connectRocketMQ, users); err != nil { // such as with Apache Kafka
+				if err := admin.MarkDisabled(ctx, env.ConnectRocketMQ, users); err != nil { // such as with Apache Kafka
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning: cannot determine which users are disabled: "+
 						text.Message(err.Error()))
 				}
-				return env.print(cmd.OutOrStdout(), users, func(w io.Writer) error {
-					table := newTable(w, "USER", "MECHANISMS", "STATUS")
+				return env.Print(cmd.OutOrStdout(), users, func(w io.Writer) error {
+					table := output.NewTable(w, "USER", "MECHANISMS", "STATUS")
 					for _, u := range users {
 						var names []string
 						for _, kept := range u.Credentials {
@@ -122,26 +125,16 @@ func newUserList(env *Env) *cobra.Command {
 						if u.Disabled {
 							status = "disabled"
 						}
-						table.row(u.Name, strings.Join(names, " "), status)
+						table.Row(u.Name, strings.Join(names, " "), status)
 					}
-					return table.flush()
+					return table.Flush()
 				})
 			})
 		},
 	}
 }
 
-var userResource = resource{"user", admin.ErrNoUser, userNames}
-
-func newUserRemove(env *Env) *cobra.Command {
+func newUserRemove(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "remove NAME…", Short: "Remove users", Example: "  duolog user remove alice"}
-	return env.each(cmd, userResource.forChanging(cmd), reporting("removed", (*admin.Client).RemoveUser))
-}
-
-func userNames(ctx context.Context, c *admin.Client) (names []string, err error) {
-	users, err := c.Users(ctx)
-	for _, u := range users {
-		names = append(names, u.Name)
-	}
-	return names, err
+	return env.Each(cmd, cli.UserResource.ForChanging(cmd), cli.Reporting("removed", (*admin.Client).RemoveUser))
 }

@@ -84,16 +84,3 @@ func TestUserCommands(t *testing.T) {
 		t.Errorf("the bytes are shown: %s", alter)
 	}
 }
-
-// A password may come from a pipe, and commands connect more than once.
-func TestPasswordIsReadOnce(t *testing.T) {
-	o := connectionOptions{
-		"login": "alice", "login-mechanism": "PLAIN", "login-password-file": filepath.Join(t.TempDir(), "password"),
-	}
-	for _, content := range []string{"pencil", ""} {
-		must.OK(t, os.WriteFile(o["login-password-file"], []byte(content), 0o600))
-		if got, err := o.security(); err != nil || got.Password != "pencil" {
-			t.Fatal(got, err)
-		}
-	}
-}
