@@ -21,7 +21,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/quota"
 	"github.com/duolog/duolog/protocol/peer"
-	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/raftlog/integrity"
 	"github.com/duolog/duolog/service/rpc"
 )
 
@@ -34,7 +34,7 @@ type Broker struct {
 	contact    contact
 	dirs       *logDirs
 	disk       *diskWatch // of the data directory
-	integrity  *raftlog.Integrity
+	integrity  *integrity.Tracker
 	scrubber   *scrubber
 	settings   *settings
 	authorizer *authorizer.Authorizer // authorizes clients

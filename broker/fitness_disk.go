@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/stats"
+	"github.com/duolog/duolog/internal/diskactivity"
 	"github.com/duolog/duolog/internal/ticks"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/raftlog"
 )
 
 const (
@@ -35,7 +35,7 @@ const (
 
 // diskFitness measures the disk of a log directory.
 type diskFitness struct {
-	activity raftlog.DiskActivity
+	activity diskactivity.Tracker
 	verdict  verdict
 
 	mu      sync.Mutex

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/raftlog/recovery"
 )
 
 // health is the state behind /healthz and /readyz.
@@ -48,7 +48,7 @@ func (h *health) elapsed() time.Duration {
 }
 
 // setRecovering records that a shard's log is being opened.
-func (h *health) setRecovering(shard string, progress func() raftlog.Recovery) {
+func (h *health) setRecovering(shard string, progress func() recovery.Progress) {
 	began := time.Now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -58,7 +58,7 @@ func (h *health) setRecovering(shard string, progress func() raftlog.Recovery) {
 
 // recoveryProgress describes the progress of a log's recovery and the estimated time left, or returns "" if there is
 // nothing to recover.
-func recoveryProgress(p raftlog.Recovery, took time.Duration) string {
+func recoveryProgress(p recovery.Progress, took time.Duration) string {
 	done := p.Checked
 	all := p.Bytes
 	description := fmt.Sprintf("%.1f GiB checked", float64(p.Bytes)/(1<<30))

@@ -12,7 +12,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
-	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/raftlog/recovery"
 )
 
 func TestProbes(t *testing.T) {
@@ -69,12 +69,12 @@ func TestReadyzReportsDurationOfStop(t *testing.T) {
 	})
 }
 
-func halfChecked() raftlog.Recovery {
+func halfChecked() recovery.Progress {
 	const bytes = 81 << 30 / 10
-	return raftlog.Recovery{Checked: bytes/100*62 + 100, Bytes: bytes}
+	return recovery.Progress{Checked: bytes/100*62 + 100, Bytes: bytes}
 }
 
-func halfApplied() raftlog.Recovery { return raftlog.Recovery{Applied: 450, Entries: 900} }
+func halfApplied() recovery.Progress { return recovery.Progress{Applied: 450, Entries: 900} }
 
 // A log that must be verified and replayed reports its progress and its completion.
 func TestRecoveryProgressIsReported(t *testing.T) {
@@ -87,7 +87,7 @@ func TestRecoveryProgressIsReported(t *testing.T) {
 	killed := fs.Copy(vfs.Loss{}) // a clean stop would leave nothing to apply
 	must.OK(t, b.Close())
 	b = open(t, testOptions(killed))
-	recovery := b.shards.opening.Recovery()
+	recovery := b.shards.opening.Progress()
 	if recovery.Checked == 0 || recovery.Checked != recovery.Bytes || recovery.Entries < 20 ||
 		recovery.Applied != recovery.Entries {
 		t.Errorf("recovery progress of an opened log is %+v", recovery)

@@ -17,6 +17,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/peer"
 	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/raftlog/integrity"
 	"github.com/duolog/duolog/rocketcore"
 )
 
@@ -24,8 +25,8 @@ import (
 // replaced, and keeps a replica that fails to open out of service during the repair.
 
 // newIntegrity creates the registry of corrupt files that a node's logs share, and exports it as metrics.
-func newIntegrity(o *config.Options, registry *metrics.Registry) *raftlog.Integrity {
-	in := &raftlog.Integrity{
+func newIntegrity(o *config.Options, registry *metrics.Registry) *integrity.Tracker {
+	in := &integrity.Tracker{
 		OfflineRepair: "duolog log repair --data-dir " + o.DataDir, InjectedNoRepair: o.Storage.Scrub.InjectedNoRepair,
 	}
 	if len(o.ExtraDirs) > 0 {
@@ -113,7 +114,7 @@ func (p *peers) serveRepair(ctx context.Context, _ peer.Identity, body []byte) (
 	if log := p.log(uid); log != nil {
 		return log.ServeRepair(ctx, body[len(uid):])
 	}
-	return p.b.integrity.ServeRepair(p.b.opts.FS, uid, body[len(uid):])
+	return raftlog.ServeClosedRepair(p.b.integrity, p.b.opts.FS, uid, body[len(uid):])
 }
 
 // errCorruptReplica rejects a leadership transfer to a corrupt replica.
@@ -135,7 +136,7 @@ func (p *peers) checkReplica(uid []byte) error {
 
 // canRepair reports whether err is corruption that another node may be able to repair.
 func (s *shards) canRepair(err error) bool {
-	return raftlog.IsCorrupt(err) && s.b.peers != nil && len(s.b.peers.others()) > 0
+	return integrity.IsCorrupt(err) && s.b.peers != nil && len(s.b.peers.others()) > 0
 }
 
 // setRepairing sets whether a shard is under repair, during which follow does not open it.
@@ -163,7 +164,7 @@ func (s *shards) reopen(ctx context.Context, shard *image.Shard, store *rocketco
 	s.remove(shard.ID)
 	if err := store.Close(); err != nil {
 		s.failShard(shard.ID, fmt.Errorf("shard %s: %w", shard.Name, err))
-	} else if cause := store.Log().Failed(); raftlog.IsCorrupt(cause) {
+	} else if cause := store.Log().Failed(); integrity.IsCorrupt(cause) {
 		s.repairClosed(ctx, shard, uint64(store.Log().Status().Replica), cause)
 	}
 }

@@ -114,7 +114,7 @@ func (s *storedTopic) onLeader(description string, do func(*rocketcore.Store) er
 
 // find returns the position of a record's value on a node.
 func (s *storedTopic) find(b *Broker, record int) (file string, off int64) {
-	id, err := raftlog.Identify(b.opts.FS, b.shards.dir(s.shard()))
+	id, err := raftlog.ReadIdentity(b.opts.FS, b.shards.dir(s.shard()))
 	must.OK(s.t, err)
 	dir := path.Join(b.shards.dir(s.shard()), fmt.Sprint(id.Generation), s.dir)
 	names, _ := b.opts.FS.List(dir) // it may not exist yet

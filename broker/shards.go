@@ -16,6 +16,7 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/raftlog/recovery"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/leader"
@@ -28,7 +29,7 @@ type shards struct {
 	assign  *assigner
 	cleaner *rocketcore.Cleaner // shared by all shards
 
-	opening *raftlog.Opening       // of the last shard opened; owned by the opening goroutine
+	opening *recovery.Tracker      // of the last shard opened; owned by the opening goroutine
 	stored  map[image.ShardID]bool // shards that may have a directory here; by the same
 	started bool                   // the initial shards are open; owned by the opening goroutine
 
@@ -195,9 +196,9 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	if replica.ID > shard.Founders {
 		initial = nil // a later replica learns the membership from the others
 	}
-	s.opening = &raftlog.Opening{}
+	s.opening = &recovery.Tracker{}
 	if !s.started {
-		s.b.health.setRecovering(shard.Name, s.opening.Recovery)
+		s.b.health.setRecovering(shard.Name, s.opening.Progress)
 	}
 	dir := s.b.dirs.place(shard.ID)
 	c := rocketcore.Config{

@@ -8,6 +8,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/raftlog/integrity"
 )
 
 // openRepaired opens the metadata log, repairing it from other nodes until it is no longer corrupt. corrupt is the
@@ -24,7 +25,7 @@ func openRepaired(ctx context.Context, config raftlog.Config, corrupt error) (*r
 			}
 		}
 		log, err := raftlog.Open(config)
-		if !raftlog.IsCorrupt(err) {
+		if !integrity.IsCorrupt(err) {
 			return log, err
 		}
 		corrupt = err
@@ -41,7 +42,7 @@ func (n *Node) beginRepaired(ctx context.Context) error {
 			return err
 		case errors.Is(err, errForked):
 			err = n.rejoin(ctx)
-		case raftlog.IsCorrupt(n.log.Failed()):
+		case integrity.IsCorrupt(n.log.Failed()):
 			err = n.reopenLog(ctx, n.log.Failed())
 		}
 		if err != nil {

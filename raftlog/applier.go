@@ -11,7 +11,8 @@ import (
 
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
-	"github.com/duolog/duolog/raftlog/internal/segment"
+	"github.com/duolog/duolog/raftlog/internal/entry"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 )
 
 // committedEntry is a committed entry that is waiting to be applied.
@@ -220,7 +221,7 @@ func (a *applier) applyCommands(c *committedEntry) error {
 	}
 	e := Entry{Index: Index(c.index), Term: Term(c.term), Time: c.payload.time}
 	if c.payload.body == nil {
-		e.Time = payloadTime(c.payload.prefix)
+		e.Time = entry.PayloadTime(c.payload.prefix)
 	}
 	e.Time = max(e.Time, a.time) // a leader's clock may be behind its predecessor's entries
 	a.time = e.Time
@@ -235,7 +236,7 @@ func (a *applier) applyCommands(c *committedEntry) error {
 	if len(a.commands) == 0 {
 		return nil // only a timestamp; duolog never writes such an entry
 	}
-	if a.commands[0].Kind >= firstInternalKind {
+	if a.commands[0].Kind >= entry.FirstInternalKind {
 		return a.applyInternal(&a.commands[0])
 	}
 	e.Commands = a.commands
@@ -293,15 +294,8 @@ func (a *applier) notifyClosedSegments() {
 	for _, s := range a.l.seg().Segments() {
 		if s.Closed && s.Sequence > a.lastClosed && s.Last <= a.index {
 			a.lastClosed = s.Sequence
-			a.l.cfg.Machine.SegmentClosed(segmentInfo(s))
+			a.l.cfg.Machine.SegmentClosed(layout.DescribeSegment(s))
 		}
-	}
-}
-
-func segmentInfo(s segment.Info) SegmentInfo {
-	return SegmentInfo{
-		Sequence: s.Sequence, First: Index(s.First), Last: Index(s.Last), Bytes: s.Bytes, Closed: s.Closed,
-		FirstTime: s.FirstTime, LastTime: s.LastTime,
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/duolog/duolog/raftlog/integrity"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
 )
 
@@ -107,7 +108,8 @@ func (s *checkpointer) write(m checkpoint.Meta, frozen Frozen) error {
 		}
 	}
 	err := l.ckpt().Write(m, func(emit checkpoint.Emit) error { return frozen.Records(emit) })
-	if all, ok := l.cfg.Machine.(CheckpointRewriter); ok && (IsCorrupt(err) || err == nil && l.corruptCheckpoint()) {
+	all, canRewrite := l.cfg.Machine.(CheckpointRewriter)
+	if canRewrite && (integrity.IsCorrupt(err) || err == nil && l.corruptCheckpoint()) {
 		l.logger.Warn("rewriting a corrupt checkpoint from memory", "index", m.Index, "err", err)
 		err = l.ckpt().Rewrite(m, func(emit checkpoint.Emit) error { return all.AllRecords(frozen, emit) })
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/internal/clock"
 )
 
 // Each of these tests injects one event into an otherwise healthy cluster. They use the simulation's replicas, network
@@ -472,7 +473,7 @@ func TestOneWrongClockRaisesAnAlarm(t *testing.T) {
 		if got := time.UnixMilli(l.Status().LogTime); time.Until(got) > 10*time.Second {
 			t.Fatalf("log time is %v ahead", time.Until(got))
 		}
-		w.sleep(skewConfirmAfter)
+		w.sleep(clock.SkewConfirmAfter)
 		if l.Status().Alarm == "" {
 			t.Fatal("no alarm")
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/testing/must"
+	"github.com/duolog/duolog/raftlog/internal/entry"
 )
 
 func testLog(o Options) *Log {
@@ -46,13 +47,13 @@ func TestBundlesKeepOrderAndBounds(t *testing.T) {
 			if b.payload.crc != crc32c.Sum(whole) {
 				t.Fatal("payload checksum is wrong")
 			}
-			if payloadTime(whole) != 77 {
+			if entry.PayloadTime(whole) != 77 {
 				t.Fatal("payload time is wrong")
 			}
 			location := Location{Segment: 5, Offset: 100, Length: uint32(len(whole))}
 			parts, err := b.payload.parse(nil, location)
 			must.OK(t, err)
-			joined, err := parseCommands(nil, whole, location)
+			joined, err := entry.ParseCommands(nil, whole, location)
 			if err != nil || len(joined) != len(b.tickets) || len(parts) != len(joined) {
 				t.Fatalf("%d and %d commands of %d: %v", len(parts), len(joined), len(b.tickets), err)
 			}
@@ -74,12 +75,12 @@ func TestBundlesKeepOrderAndBounds(t *testing.T) {
 				if parts[i].Location != c.Location || !bytes.Equal(parts[i].Body, c.Body) {
 					t.Fatal("the two forms of a payload differ")
 				}
-				if b := c.BodyLocation(); int(b.Length) != len(in.Body) ||
+				if b := bodyLocation(c); int(b.Length) != len(in.Body) ||
 					b.Offset != c.Location.Offset+uint32(len(in.Head)) {
 					t.Fatalf("body place %+v", b)
 				}
 			}
-			if len(joined) > 1 && (weight > 50 || len(whole) > 1000+timeBytes) {
+			if len(joined) > 1 && (weight > 50 || len(whole) > 1000+entry.TimeBytes) {
 				t.Fatalf("bundle of %d bytes, weight %d", len(whole), weight)
 			}
 		}
@@ -100,7 +101,7 @@ func TestProposeRejectsInvalidCommands(t *testing.T) {
 		want    error
 	}{
 		{"no kind", Command{}, ErrUndecodable},
-		{"the log's kind", Command{Kind: firstInternalKind}, ErrUndecodable},
+		{"the log's kind", Command{Kind: entry.FirstInternalKind}, ErrUndecodable},
 		{"too large", Command{Kind: 1, Body: make([]byte, 1<<20+1)}, ErrTooLarge},
 		{"head too large", Command{Kind: 1, Head: make([]byte, MaxHead+1)}, ErrTooLarge},
 	} {
@@ -118,16 +119,16 @@ func FuzzParseCommands(f *testing.F) {
 	f.Add(slices.Concat(bundleSmall([]*Ticket{{command: Command{Kind: 1, Head: []byte("h"), Body: []byte("b")}}}, 10,
 		5).payload.gather()...))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		commands, err := parseCommands(nil, b, Location{Length: uint32(len(b))})
+		commands, err := entry.ParseCommands(nil, b, Location{Length: uint32(len(b))})
 		if err != nil {
 			if !errors.Is(err, ErrUndecodable) {
 				t.Fatal(err)
 			}
 			return
 		}
-		n := timeBytes
+		n := entry.TimeBytes
 		for _, c := range commands {
-			n += commandHeader + len(c.Head) + len(c.Body)
+			n += entry.CommandHeaderBytes + len(c.Head) + len(c.Body)
 		}
 		if n != len(b) {
 			t.Fatalf("commands cover %d of %d bytes", n, len(b))
@@ -186,8 +187,8 @@ func TestLanesAreContiguous(t *testing.T) {
 	}
 }
 
-// BodyLocation returns the location of Body alone.
-func (a *Applied) BodyLocation() Location {
+// bodyLocation returns the location of Body alone.
+func bodyLocation(a Applied) Location {
 	head := uint32(len(a.Head))
 	return Location{Segment: a.Location.Segment, Offset: a.Location.Offset + head, Length: a.Location.Length - head}
 }

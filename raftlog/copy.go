@@ -18,30 +18,13 @@ import (
 
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
 // For each log, a backup holds the same data as a snapshot for a new replica: a checkpoint, and the log up to the
 // checkpoint's entry. It has the layout of a replica directory, so Verify can read it. Restore turns it into the only
 // replica of a log that continues from there.
-
-// Copy is a point-in-time copy of a log. Its files are retained until they have not been read for ten minutes.
-type Copy struct {
-	ID string `json:"id"` // for ReadCopy
-	// Source identifies the origin of the files. Between copies with the same Source, log files with the same name and
-	// length are identical, and a shorter file is a prefix of the longer one.
-	Source string       `json:"source"`
-	Index  Index        `json:"index"` // index of the last entry
-	Time   int64        `json:"time"`  // log time of that entry, in ms
-	Files  []CopiedFile `json:"files"`
-}
-
-// CopiedFile is one file of a copy, named by its path in a replica directory.
-type CopiedFile struct {
-	Name  string `json:"name"`
-	Bytes int64  `json:"bytes"`
-	Text  []byte `json:"text,omitempty"` // the whole content; if nil, use ReadCopy
-}
 
 // maxCopies is the number of copies that can be open at once. A further copy evicts the least recently used one.
 const maxCopies = 4
@@ -74,10 +57,12 @@ func (l *Log) Copy(ctx context.Context) (*Copy, error) {
 	add := func(name string, text []byte) {
 		c.Files = append(c.Files, CopiedFile{Name: name, Bytes: int64(len(text)), Text: text})
 	}
-	add(currentFile, fmt.Appendf(nil, identityFormat, l.cfg.UID, l.cfg.Replica, firstGeneration))
-	add(path.Join(strconv.Itoa(firstGeneration), "ckpt", checkpoint.ManifestName(newest.Index)), m.Checkpoint)
+	id := Identity{UID: l.cfg.UID, Replica: l.cfg.Replica, Generation: layout.FirstGeneration}
+	dir := strconv.Itoa(id.Generation)
+	add(layout.CurrentFile, id.Encode())
+	add(path.Join(dir, "ckpt", checkpoint.ManifestName(newest.Index)), m.Checkpoint)
 	for _, f := range m.Files {
-		c.Files = append(c.Files, CopiedFile{Name: path.Join(strconv.Itoa(firstGeneration), f.Name), Bytes: f.Bytes})
+		c.Files = append(c.Files, CopiedFile{Name: path.Join(dir, f.Name), Bytes: f.Bytes})
 	}
 	l.snaps.mu.Lock()
 	defer l.snaps.mu.Unlock()
@@ -110,7 +95,7 @@ func (l *Log) ReadCopy(id, name string, off int64, buf []byte) (int, error) {
 		return 0, ErrCopyExpired
 	}
 	o.used = time.Now()
-	read := o.files[strings.TrimPrefix(name, strconv.Itoa(firstGeneration)+"/")]
+	read := o.files[strings.TrimPrefix(name, strconv.Itoa(layout.FirstGeneration)+"/")]
 	l.snaps.mu.Unlock()
 	if read == nil || off < 0 {
 		return 0, fmt.Errorf("log copy has no file %q: %w", name, vfs.ErrNotExist)
@@ -126,7 +111,7 @@ func (l *Log) SuspectCopy(id, name string) error {
 	if o == nil {
 		return ErrCopyExpired
 	}
-	if o.files[strings.TrimPrefix(name, strconv.Itoa(firstGeneration)+"/")] == nil {
+	if o.files[strings.TrimPrefix(name, strconv.Itoa(layout.FirstGeneration)+"/")] == nil {
 		return fmt.Errorf("log copy has no file %q: %w", name, vfs.ErrNotExist)
 	}
 	_ = l.ReportCorruption(name, ErrCorrupt) // only returns the cause
@@ -147,7 +132,7 @@ func (l *Log) ReleaseCopy(id string) {
 func offlineLog(cfg Config) *Log {
 	l := &Log{cfg: cfg, opt: cfg.Options.WithDefaults(), logger: cfg.Logger}
 	if l.opt.BootID == "" {
-		l.opt.BootID = hostBootID(cfg.FS)
+		l.opt.BootID = segment.HostBootID(cfg.FS)
 	}
 	l.segmentBytes.Store(l.opt.SegmentBytes)
 	return l
@@ -157,8 +142,8 @@ func offlineLog(cfg Config) *Log {
 // member. The next leader's term is above term. Every byte is verified.
 func Restore(cfg Config, term Term) error {
 	l := offlineLog(cfg)
-	dir := l.generationDir(firstGeneration)
-	for _, sub := range append([]string{logPrefix, packPrefix}, sealedPrefixes...) {
+	dir := l.generationDir(layout.FirstGeneration)
+	for _, sub := range append([]string{layout.LogPrefix, layout.PackPrefix}, sealedPrefixes...) {
 		names, err := cfg.FS.List(path.Join(dir, sub))
 		if err != nil && !errors.Is(err, vfs.ErrNotExist) {
 			return err
@@ -193,14 +178,14 @@ func Restore(cfg Config, term Term) error {
 	if err != nil {
 		return err
 	}
-	seg, _, err := segment.Open(l.segmentOptions(firstGeneration),
+	seg, _, err := segment.Open(l.segmentOptions(layout.FirstGeneration),
 		segment.Floor{Index: adopted.Index, Term: adopted.Term, Commit: adopted.Index})
 	if err != nil {
 		return err
 	}
 	hard := segment.HardState{Term: max(uint64(term), adopted.Term), Commit: adopted.Index}
 	err = errors.Join(seg.Append(&hard, nil), seg.Sync())
-	return errors.Join(err, seg.Close(), cfg.FS.SyncDir(dir), l.switchTo(firstGeneration))
+	return errors.Join(err, seg.Close(), cfg.FS.SyncDir(dir), l.switchTo(layout.FirstGeneration))
 }
 
 // State is the state machine state from which a new log starts.

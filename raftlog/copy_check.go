@@ -10,6 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/sealed"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/packs"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
@@ -29,7 +30,8 @@ type CopyChecker struct {
 
 // NewCopyChecker returns a checker for the files of c below dir.
 func NewCopyChecker(fs vfs.FS, dir string, c *Copy) (*CopyChecker, error) {
-	name := path.Join(strconv.Itoa(firstGeneration), ckptPrefix, checkpoint.ManifestName(uint64(c.Index)))
+	generation := strconv.Itoa(layout.FirstGeneration)
+	name := path.Join(generation, layout.CheckpointPrefix, checkpoint.ManifestName(uint64(c.Index)))
 	i := slices.IndexFunc(c.Files, func(f CopiedFile) bool { return f.Name == name })
 	if i < 0 {
 		return nil, fmt.Errorf("log copy has no checkpoint at entry %d", c.Index)
@@ -44,30 +46,30 @@ func NewCopyChecker(fs vfs.FS, dir string, c *Copy) (*CopyChecker, error) {
 }
 
 // IsSegment reports whether a file of a copy is a segment. Only segments grow from one copy to the next.
-func IsSegment(name string) bool { return path.Base(path.Dir(name))+"/" == logPrefix }
+func IsSegment(name string) bool { return path.Base(path.Dir(name))+"/" == layout.LogPrefix }
 
 // File verifies every checksum of one file, named as in Copy.Files.
 func (c *CopyChecker) File(name string) (err error) {
 	file, uid := path.Join(c.dir, name), c.meta.UID
 	switch sub := path.Base(path.Dir(name)); sub + "/" {
-	case logPrefix:
+	case layout.LogPrefix:
 		return c.segments.File(file)
-	case packPrefix:
+	case layout.PackPrefix:
 		_, err = packs.Check(c.fs, file, uid, nil)
 		return err
-	case ckptPrefix:
+	case layout.CheckpointPrefix:
 		if path.Base(name) == checkpoint.ManifestName(c.meta.Index) {
 			return nil // see Finish
 		}
 		return checkpoint.CheckRun(c.fs, file, c.manifest)
-	case mergedDir + "/":
+	case layout.MergedDir + "/":
 		err = packs.CheckMerged(c.fs, file, uid)
-	case filesDir + "/":
+	case layout.FilesDir + "/":
 		if c.MachineFile != nil {
 			err = c.MachineFile(c.fs, file, uid)
 		}
 	default:
-		if name == currentFile {
+		if name == layout.CurrentFile {
 			return nil // see Finish
 		}
 		return fmt.Errorf("%s is of an unknown kind and cannot be verified; use the node's version of duolog", name)
@@ -80,20 +82,20 @@ func (c *CopyChecker) File(name string) (err error) {
 
 // Finish checks that the files, all of which have passed File, form a replica that Restore accepts.
 func (c *CopyChecker) Finish() error {
-	id, err := Identify(c.fs, c.dir)
+	id, err := layout.ReadIdentity(c.fs, c.dir)
 	if err != nil {
 		return err
 	}
 	if id.UID != c.meta.UID {
 		return fmt.Errorf("%w: checkpoint of log %s in the directory of %s", ErrWrongLog, UID(c.meta.UID), id.UID)
 	}
-	generation := path.Join(c.dir, strconv.Itoa(firstGeneration))
-	ckpt, err := checkpoint.Open(c.fs, path.Join(generation, ckptPrefix), checkpoint.KeepAll)
+	generation := path.Join(c.dir, strconv.Itoa(layout.FirstGeneration))
+	ckpt, err := checkpoint.Open(c.fs, path.Join(generation, layout.CheckpointPrefix), checkpoint.KeepAll)
 	if err != nil {
 		return err
 	}
 	if ckpt.Newest() == nil {
 		return errors.Join(append(ckpt.Corruptions(), checkpoint.ErrCorrupt)...)
 	}
-	return c.segments.Chain(path.Join(generation, logPrefix), c.meta.Index)
+	return c.segments.Chain(path.Join(generation, layout.LogPrefix), c.meta.Index)
 }

@@ -23,7 +23,7 @@ type Donor struct {
 
 // segmentOf returns the last segment of a copy that starts at or before index, and the last index before the next
 // segment.
-func (c *Copy) segmentOf(index uint64) (file *CopiedFile, last uint64) {
+func segmentOf(c *Copy, index uint64) (file *CopiedFile, last uint64) {
 	for i := range c.Files {
 		first, ok := segment.FirstEntry(c.Files[i].Name)
 		if ok && first <= index {
@@ -37,7 +37,7 @@ func (c *Copy) segmentOf(index uint64) (file *CopiedFile, last uint64) {
 }
 
 func (d *Donor) entry(uid UID, index uint64) (Frame, error) {
-	file, last := d.Copy.segmentOf(index)
+	file, last := segmentOf(d.Copy, index)
 	if file == nil || index > last {
 		return Frame{}, errors.New("donor replica has no segment with the entry")
 	}
@@ -63,7 +63,7 @@ func (k *CopyChecker) RepairSegment(c *Copy, name string, donors []*Donor) ([]by
 		return nil, err
 	}
 	first, _ := segment.FirstEntry(name)
-	_, last := c.segmentOf(first)
+	_, last := segmentOf(c, first)
 	return data, segment.RepairCopied(name, data, last, func(h *segment.Hole) ([]byte, error) {
 		failed := errors.New("no other replica is available")
 		for _, d := range donors {

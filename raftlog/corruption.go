@@ -7,7 +7,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -15,20 +14,16 @@ import (
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/internal/sealed"
 	"github.com/duolog/duolog/internal/vfs"
-	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/integrity"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/packs"
+	"github.com/duolog/duolog/raftlog/internal/raftlib"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
 // Every reader that fails on a stored file reports it as a suspect. One goroutine per log verifies suspects, records
 // those that are corrupt, and drives their repair. Because it verifies first, readers may report liberally: a file
 // that was removed under a reader, or a transient read error, has no consequences.
-
-// IsCorrupt reports whether err means that a segment, pack, checkpoint or sealed file is corrupt.
-func IsCorrupt(err error) bool {
-	return errors.Is(err, ErrCorrupt) || errors.Is(err, packs.ErrCorrupt) || errors.Is(err, sealed.ErrCorrupt) ||
-		errors.Is(err, checkpoint.ErrCorrupt)
-}
 
 // suspects are the files awaiting verification, by name within a generation.
 type suspects struct {
@@ -72,21 +67,13 @@ func (l *Log) ReportCorruption(file string, cause error) error {
 	if errors.Is(cause, context.Canceled) || errors.Is(cause, context.DeadlineExceeded) {
 		return cause
 	}
-	if name := nameInGeneration(file); !l.opt.Integrity.known(l.cfg.Dir, name) {
+	if name := nameInGeneration(file); !l.opt.Integrity.Known(l.cfg.Dir, name) {
 		l.suspects.add(name)
 	}
-	if v := l.view.Load(); v != nil && soleVoter(v.conf, l.cfg.Replica) {
+	if v := l.view.Load(); v != nil && raftlib.SoleVoter(v.conf, l.cfg.Replica) {
 		return l.opt.Integrity.Advise(cause)
 	}
 	return cause
-}
-
-// Advise adds the offline repair command to a corruption error of a log without other replicas.
-func (in *Integrity) Advise(err error) error {
-	if !IsCorrupt(err) || in.OfflineRepair == "" || strings.Contains(err.Error(), in.OfflineRepair) {
-		return err
-	}
-	return fmt.Errorf("%w; no other replica exists: stop the node and run `%s`", err, in.OfflineRepair)
 }
 
 // reportSegment returns the error of a segment read, and reports it if it indicates corruption.
@@ -172,7 +159,7 @@ func (l *Log) confirm(name string) error {
 		return ErrClosed
 	case err == nil:
 		l.resolved(file)
-	case IsCorrupt(err):
+	case integrity.IsCorrupt(err):
 		l.recordCorruption(file, err, l.loneVoter())
 	default:
 		l.logger.Warn("failed to verify file", "file", file, "err", err)
@@ -184,14 +171,14 @@ func (l *Log) recordCorruption(file string, err error, unreplicated bool) {
 	if unreplicated {
 		err = l.opt.Integrity.Advise(err)
 	}
-	if l.opt.Integrity.record(Corruption{Dir: l.cfg.Dir, File: file, Err: err, Unreplicated: unreplicated,
-		log: l.cfg.UID}) {
+	c := integrity.Corruption{Dir: l.cfg.Dir, File: file, Err: err, Unreplicated: unreplicated, Log: l.cfg.UID}
+	if l.opt.Integrity.Record(c) {
 		l.logger.Error("corrupt file detected", "file", file, "err", err)
 	}
 }
 
 func (l *Log) resolved(file string) {
-	if l.opt.Integrity.resolve(file) {
+	if l.opt.Integrity.Resolve(file) {
 		l.logger.Info("corrupt file repaired or replaced", "file", file)
 	}
 }
@@ -204,21 +191,21 @@ func (l *Log) storedPath(name string) string {
 func (l *Log) storedFiles() (names []string) {
 	f := l.files.Load()
 	for _, s := range f.seg.Segments() {
-		names = append(names, logPrefix+s.Name)
+		names = append(names, layout.LogPrefix+s.Name)
 	}
 	for _, p := range f.packs.Packs() {
 		if p.Merged == 0 {
-			names = append(names, packPrefix+packs.Name(p.Sequence))
+			names = append(names, layout.PackPrefix+packs.Name(p.Sequence))
 		}
 	}
 	for _, name := range f.merged.Names() {
-		names = append(names, path.Join(mergedDir, name))
+		names = append(names, path.Join(layout.MergedDir, name))
 	}
 	for _, name := range f.machine.Names() {
-		names = append(names, path.Join(filesDir, name))
+		names = append(names, path.Join(layout.FilesDir, name))
 	}
 	for _, name := range f.ckpt.Files() {
-		names = append(names, ckptPrefix+name)
+		names = append(names, layout.CheckpointPrefix+name)
 	}
 	return names
 }
@@ -234,17 +221,17 @@ func (l *Log) verifyFile(fs vfs.FS, name string) (err error) {
 	f, uid := l.files.Load(), [16]byte(l.cfg.UID)
 	file := path.Join(l.generationDir(f.generation), name)
 	switch sub, base := path.Split(name); sub {
-	case logPrefix:
+	case layout.LogPrefix:
 		err = f.seg.VerifyFile(fs, base)
-	case packPrefix:
+	case layout.PackPrefix:
 		_, err = packs.Check(fs, file, uid, nil)
-	case ckptPrefix:
+	case layout.CheckpointPrefix:
 		if err = f.ckpt.VerifyFile(fs, base); err != nil {
 			err = fmt.Errorf("%s: %w", file, err)
 		}
-	case mergedDir + "/", filesDir + "/":
-		if err = sealed.Check(fs, file, uid); IsCorrupt(err) {
-			if located := l.locate(fs, sub, file); IsCorrupt(located) {
+	case layout.MergedDir + "/", layout.FilesDir + "/":
+		if err = sealed.Check(fs, file, uid); integrity.IsCorrupt(err) {
+			if located := l.locate(fs, sub, file); integrity.IsCorrupt(located) {
 				err = located
 			}
 		}
@@ -260,7 +247,7 @@ func (l *Log) verifyFile(fs vfs.FS, name string) (err error) {
 
 // locate finds the position of the corruption in a sealed file, whose own checksum covers only the whole file.
 func (l *Log) locate(fs vfs.FS, sub, file string) error {
-	if sub == mergedDir+"/" {
+	if sub == layout.MergedDir+"/" {
 		return packs.CheckMerged(fs, file, l.cfg.UID)
 	}
 	if m, ok := l.cfg.Machine.(FileChecker); ok {

@@ -29,7 +29,7 @@
 //
 // An entry's memory is reference-counted and reused once all holders have released it: the host and the applier until
 // the entry is applied, the cache of recent entries, readers of that cache, and messages until the transport has sent
-// them. The raft library also retains entry bytes but never reads them; see raftBuffers.
+// them. The raft library also retains entry bytes but never reads them; see raftlib.Buffers.
 //
 // The memory of an overwritten entry is left to the garbage collector.
 //
@@ -37,7 +37,7 @@
 //
 // Readers and Scrub report corrupt files (ReportCorruption), and the log repairs them from other replicas if its
 // transport is a RepairTransport. The owner reopens the log when ReplacementReady says so, and calls Repair when Open
-// or the log fails with an error for which IsCorrupt holds.
+// or the log fails with an error for which integrity.IsCorrupt holds.
 //
 // # Non-goals
 //

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/duolog/duolog/raftlog/internal/entry"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
@@ -34,11 +36,11 @@ var (
 	ErrUnclean = errors.New("log is missing entries that this node acknowledged: its directory was restored from a " +
 		"copy, or its disk lost writes")
 	// ErrWrongLog means that the directory belongs to another log or replica.
-	ErrWrongLog = errors.New("directory belongs to another log")
+	ErrWrongLog = layout.ErrWrongLog
 	// ErrReplaced means that the directory belongs to an older replica of the same log. It also matches ErrWrongLog.
 	ErrReplaced = fmt.Errorf("%w: the replica has been replaced", ErrWrongLog)
 	// ErrUndecodable is the result of a command that cannot be decoded. All replicas get the same result.
-	ErrUndecodable = errors.New("cannot decode command")
+	ErrUndecodable = entry.ErrUndecodable
 	// ErrCorrupt means that durable data is corrupt or missing. The error names the file and position.
 	ErrCorrupt = segment.ErrCorrupt
 	// ErrCompacted means that an entry or segment has been deleted.

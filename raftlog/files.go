@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"path"
@@ -13,15 +12,12 @@ import (
 	"github.com/duolog/duolog/internal/sealed"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/entry"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/packs"
+	"github.com/duolog/duolog/raftlog/internal/raftlib"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
-
-// A replica's directory holds generations: numbered directories with segments (log), checkpoints (ckpt), the live data
-// of deleted segments (packs), and the state machine's own files (files). The file "current" names the generation in
-// use and the log it belongs to. Creating a replica and installing a snapshot both prepare a complete generation and
-// then switch "current" with a rename, so a crash leaves the old or the new generation, never a mixture.
-const currentFile = "current"
 
 // files holds the open files of one generation.
 type files struct {
@@ -48,7 +44,7 @@ func (f *files) close() {
 
 // sealed returns, by name, the directories whose files a snapshot copies unchanged.
 func (f *files) sealed() map[string]*sealed.Dir {
-	return map[string]*sealed.Dir{mergedDir: f.merged, filesDir: f.machine}
+	return map[string]*sealed.Dir{layout.MergedDir: f.merged, layout.FilesDir: f.machine}
 }
 
 func (l *Log) seg() *segment.Log { return l.files.Load().seg }
@@ -75,7 +71,7 @@ func (l *Log) segmentOptions(generation int) segment.Options {
 		Space:         l.opt.Space, AwaitSpace: l.awaitSpace,
 	}
 	if l.cfg.Opening != nil {
-		o.Progress = &l.cfg.Opening.checking
+		o.Progress = &l.cfg.Opening.Verification
 	}
 	return o
 }
@@ -122,7 +118,7 @@ func (l *Log) openFiles() error {
 
 // readCurrent returns the generation in use. It rejects the directory of another log or replica.
 func (l *Log) readCurrent() (int, error) {
-	id, err := readIdentity(l.cfg.FS, path.Join(l.cfg.Dir, currentFile))
+	id, err := layout.ReadIdentity(l.cfg.FS, l.cfg.Dir)
 	if err != nil {
 		return 0, err
 	}
@@ -137,36 +133,16 @@ func (l *Log) readCurrent() (int, error) {
 	return id.Generation, nil
 }
 
-const identityFormat = "duolog-log 1\nlog %s\nreplica %d\ngeneration %d\n"
-
 // ReadIdentity returns the identity of the replica in a directory. The error is vfs.ErrNotExist if there is none.
 func ReadIdentity(fs vfs.FS, dir string) (Identity, error) {
-	return readIdentity(fs, path.Join(dir, currentFile))
-}
-
-// readIdentity reads a file that switchTo has written.
-func readIdentity(fs vfs.FS, name string) (Identity, error) {
-	const maxBytes = 200
-	b, err := vfs.ReadFile(fs, name, maxBytes)
-	if err != nil {
-		return Identity{}, err
-	}
-	var id Identity
-	var uid string
-	_, err = fmt.Sscanf(string(b), identityFormat, &uid, &id.Replica, &id.Generation)
-	raw, hexErr := hex.DecodeString(uid)
-	if err != nil || hexErr != nil || len(raw) != len(id.UID) {
-		return Identity{}, fmt.Errorf("cannot parse %s: %q", name, b)
-	}
-	copy(id.UID[:], raw)
-	return id, nil
+	return layout.ReadIdentity(fs, dir)
 }
 
 // switchTo makes a prepared generation the current one.
 func (l *Log) switchTo(generation int) error {
-	text := fmt.Sprintf(identityFormat, l.cfg.UID, l.cfg.Replica, generation)
+	text := Identity{UID: l.cfg.UID, Replica: l.cfg.Replica, Generation: generation}.Encode()
 	return l.withSpace(func() error {
-		return vfs.ReplaceFile(l.cfg.FS, path.Join(l.cfg.Dir, currentFile), []byte(text))
+		return vfs.ReplaceFile(l.cfg.FS, path.Join(l.cfg.Dir, layout.CurrentFile), text)
 	})
 }
 
@@ -190,8 +166,6 @@ func (l *Log) dropGenerationsExcept(keep int) {
 	}
 }
 
-const firstGeneration = 1
-
 // create creates the first generation of a new replica.
 func (l *Log) create() error {
 	meta := checkpoint.Meta{UID: [16]byte(l.cfg.UID), Replica: uint64(l.cfg.Replica), Top: uint64(l.cfg.Replica)}
@@ -199,14 +173,14 @@ func (l *Log) create() error {
 	for _, id := range l.cfg.Bootstrap {
 		conf.Voters = append(conf.Voters, uint64(id))
 		meta.Top = max(meta.Top, uint64(id))
-		meta.Index, meta.Term = genesis, genesis
+		meta.Index, meta.Term = layout.Genesis, layout.Genesis
 	}
 	return l.createWith(meta, conf, func(checkpoint.Emit) error { return nil })
 }
 
 // createWith creates the first generation of a replica whose log starts after a checkpoint.
 func (l *Log) createWith(meta checkpoint.Meta, conf *raftpb.ConfState, records func(checkpoint.Emit) error) error {
-	dir := l.generationDir(firstGeneration)
+	dir := l.generationDir(layout.FirstGeneration)
 	if err := l.cfg.FS.RemoveAll(dir); err != nil {
 		return err
 	}
@@ -225,14 +199,14 @@ func (l *Log) createWith(meta checkpoint.Meta, conf *raftpb.ConfState, records f
 		return err
 	}
 	hard := segment.HardState{Term: meta.Term, Commit: meta.Index}
-	seg, err := segment.Create(l.segmentOptions(firstGeneration), meta.Index, meta.Term, hard)
+	seg, err := segment.Create(l.segmentOptions(layout.FirstGeneration), meta.Index, meta.Term, hard)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(l.cfg.FS.SyncDir(dir), l.switchTo(firstGeneration)); err != nil {
+	if err := errors.Join(l.cfg.FS.SyncDir(dir), l.switchTo(layout.FirstGeneration)); err != nil {
 		return errors.Join(err, seg.Close())
 	}
-	opened, err := l.openAuxiliary(firstGeneration, seg, ckpt)
+	opened, err := l.openAuxiliary(layout.FirstGeneration, seg, ckpt)
 	if err != nil {
 		return errors.Join(err, seg.Close())
 	}
@@ -247,7 +221,7 @@ func (l *Log) openAuxiliary(generation int, seg *segment.Log, ckpt *checkpoint.S
 		name  string
 		to    **sealed.Dir
 		reach func(entry uint64) error
-	}{{mergedDir, &f.merged, nil}, {filesDir, &f.machine, l.ensureCheckpoint}} {
+	}{{layout.MergedDir, &f.merged, nil}, {layout.FilesDir, &f.machine, l.ensureCheckpoint}} {
 		var err error
 		*dir.to, err = sealed.Open(sealed.Config{
 			FS: l.opt.Space.Workspace(l.cfg.FS), Dir: path.Join(l.generationDir(generation), dir.name),
@@ -277,7 +251,7 @@ func openCheckpoints(l *Log, generation int) (*checkpoint.Store, error) {
 	for n := ckpt.Newest(); n != nil; n = ckpt.Newest() {
 		err := n.Verify()
 		if err == nil {
-			l.opt.Integrity.recovered(len(corruption) - 1)
+			l.opt.Integrity.Recovered(len(corruption) - 1)
 			return ckpt, nil
 		}
 		corruption = append(corruption, err)
@@ -321,13 +295,12 @@ func (l *Log) checkUnclean(newest *checkpoint.Snapshot, rec segment.Recovered) e
 		return err
 	}
 	conf, err := confOf(newest)
-	if err != nil || !soleVoter(conf, l.cfg.Replica) || rec.TopType == frameConfChange {
+	if err != nil || !raftlib.SoleVoter(conf, l.cfg.Replica) || rec.TopType == entry.TypeConfChange {
 		return errors.Join(ErrUnclean, err) // also if a change after the checkpoint may have added peers
 	}
 	return nil
 }
 
-// soleVoter reports whether replica is the only member.
-func soleVoter(conf *raftpb.ConfState, replica ReplicaID) bool {
-	return len(conf.Voters) == 1 && conf.Voters[0] == uint64(replica) && len(conf.Learners) == 0
+func (l *Log) segmentPath(name string) string {
+	return path.Join(l.segmentOptions(l.files.Load().generation).Dir, name)
 }

@@ -6,11 +6,15 @@ import (
 	"sync/atomic"
 
 	"github.com/duolog/duolog/internal/crc32c"
+	"github.com/duolog/duolog/raftlog/internal/entry"
 )
 
 // Replicas compare their states. At every HashInterval-th index, each replica records its state hash and the leader
 // appends its own to the log. A replica that applies this entry and recorded a different hash has diverged and stops,
 // because it must not serve.
+
+// kindHashCheck is the internal command that carries the leader's hash.
+const kindHashCheck = entry.FirstInternalKind
 
 // hashRing holds the hashes of the last few compared indexes. It is owned by the applier.
 type hashRing struct {
@@ -43,7 +47,7 @@ func (h *host) announce(index, hash uint64) {
 	head := binary.LittleEndian.AppendUint64(nil, index)
 	head = binary.LittleEndian.AppendUint64(head, hash)
 	b := bundleSmall([]*Ticket{{command: Command{Kind: kindHashCheck, Version: 1, Head: head}}},
-		len(head)+commandHeader, 0)
+		len(head)+entry.CommandHeaderBytes, 0)
 	b.tickets, b.internal = nil, true
 	h.internal = append(h.internal, b)
 }

@@ -16,6 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/clock"
+	"github.com/duolog/duolog/raftlog/internal/raftlib"
 )
 
 // entryKey identifies an entry. Raft never has two different entries with the same index and term.
@@ -33,7 +35,7 @@ type host struct {
 	l     *Log
 	rn    *raft.RawNode
 	store *storage
-	clock *clock
+	clock *clock.Clock
 
 	turning chanMutex
 	next    stage // the stage that the caller of turn runs next, and that therefore need not be woken
@@ -49,7 +51,7 @@ type host struct {
 	incarnation uint64
 	pending     map[entryKey]*payload // entries proposed or received here, until they are handed to the applier
 	received    uint64                // upper bound on the indexes of received entries in pending
-	buffers     raftBuffers
+	buffers     raftlib.Buffers
 	serves      bool      // followers read recent entries from this leader's cache
 	inFlight    int       // append work items at the writer that carry entries, hard state or responses
 	appendAt    time.Time // when the oldest of them was handed over
@@ -78,14 +80,14 @@ type host struct {
 func newHost(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) (*host, error) {
 	h := &host{
 		l: l, placing: map[uint64]*bundle{}, waiting: map[uint64][]*bundle{}, pending: map[entryKey]*payload{},
-		buffers: raftBuffers{}, turning: newChanMutex(),
+		buffers: raftlib.Buffers{}, turning: newChanMutex(),
 		changes: map[uint64]chan<- error{}, flow: flow{peers: map[uint64]peerSpace{}},
-		clock: newClock(uint64(l.cfg.Replica), l.opt.Now, l.opt.MaxClockStep, newest.Time), swept: newest.Term,
+		clock: clock.New(uint64(l.cfg.Replica), l.opt.Now, l.opt.MaxClockStep, newest.Time), swept: newest.Term,
 		incarnation: newIncarnation(),
 	}
-	h.clock.setVoters(conf.Voters)
+	h.clock.SetVoters(conf.Voters)
 	segs := l.seg().Segments()
-	h.clock.floor(segs[len(segs)-1].LastTime) // covers entries after the checkpoint
+	h.clock.Floor(segs[len(segs)-1].LastTime) // covers entries after the checkpoint
 	h.reads.h = h
 	h.store = &storage{l: l, initial: conf}
 	l.host = h // storage reads pending
@@ -100,7 +102,7 @@ func newHost(l *Log, newest *checkpoint.Snapshot, conf *raftpb.ConfState) (*host
 		MaxInflightMsgs:  l.opt.InflightMessages,
 		MaxInflightBytes: uint64(l.opt.MessageBytes) * uint64(l.opt.InflightMessages),
 		CheckQuorum:      true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
-		Logger: raftLogger{l.logger},
+		Logger: raftlib.NewLogger(l.logger),
 	})
 	if err != nil {
 		return nil, err
@@ -214,7 +216,7 @@ func (h *host) tick() {
 	h.reads.retry()
 	h.l.snaps.expireOffers()
 	h.resendSnapshots()
-	if now, alarm := h.clock.read(); now > 0 && alarm != h.l.view.Load().alarm {
+	if now, alarm := h.clock.Read(); now > 0 && alarm != h.l.view.Load().alarm {
 		h.publish(nil)
 	}
 }
@@ -274,7 +276,7 @@ func (h *host) trackEntries(in *incoming) {
 	for i, e := range in.message.Entries {
 		if len(e.Data) > 0 {
 			in.memory.Hold()
-			h.buffers.add(e.Data, in.sums[i], in.memory)
+			h.buffers.Add(e.Data, in.sums[i], in.memory)
 		}
 	}
 	in.memory.Release()
@@ -327,7 +329,7 @@ func (h *host) propose(afterWrite bool) {
 	if h.transfer || !h.serving() || h.l.applier.behind() {
 		return
 	}
-	now, _ := h.clock.read()
+	now, _ := h.clock.Read()
 	bundles, rest := h.l.bundles(h.backlog, now)
 	bundles = append(bundles, h.takeInternal(now)...)
 	entries := make([]*raftpb.Entry, len(bundles))
@@ -529,7 +531,7 @@ const shortTail = 2
 // publish replaces the view that other goroutines see. A nil conf keeps the membership.
 func (h *host) publish(conf *raftpb.ConfState) {
 	st := h.rn.BasicStatus()
-	_, alarm := h.clock.read()
+	_, alarm := h.clock.Read()
 	v := &view{
 		term: st.HardState.GetTerm(), leader: st.Lead, role: st.RaftState, commit: st.HardState.GetCommit(), conf: conf,
 		alarm: alarm,
@@ -544,7 +546,7 @@ func (h *host) publish(conf *raftpb.ConfState) {
 			v.leaderless = old.leaderless
 		}
 	}
-	h.keepTail(v.role == raft.StateLeader && !soleVoter(v.conf, h.l.cfg.Replica))
+	h.keepTail(v.role == raft.StateLeader && !raftlib.SoleVoter(v.conf, h.l.cfg.Replica))
 	if alarm != "" && (old == nil || old.alarm == "") {
 		h.l.logger.Error("clock skew detected", "alarm", alarm)
 	}

@@ -6,9 +6,14 @@ import (
 	"path"
 	"strconv"
 
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/duolog/duolog/internal/sealed"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/entry"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/packs"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
@@ -22,13 +27,6 @@ type (
 	// FrameStop describes where and why the frames of a segment end.
 	FrameStop = segment.Stop
 )
-
-// Identity is the log and replica that a directory belongs to.
-type Identity struct {
-	UID        UID
-	Replica    ReplicaID
-	Generation int
-}
 
 // InspectedFrame is a frame with its decoded payload.
 type InspectedFrame struct {
@@ -50,15 +48,10 @@ type Inspector struct {
 	End         func(file string, stop FrameStop)
 }
 
-// Identify reads which log and replica a directory belongs to. The error wraps vfs.ErrNotExist if dir holds no replica.
-func Identify(fs vfs.FS, dir string) (Identity, error) {
-	return readIdentity(fs, path.Join(dir, currentFile))
-}
-
 // Inspect reads a replica's packs and segments, including superseded frames, without modifying them. The replica should
 // not be running. A corrupt header is returned as an error that names the file; corrupt frames are reported to End.
 func Inspect(fs vfs.FS, dir string, in Inspector) error {
-	id, err := Identify(fs, dir)
+	id, err := layout.ReadIdentity(fs, dir)
 	if err != nil {
 		return err
 	}
@@ -83,10 +76,12 @@ func Inspect(fs vfs.FS, dir string, in Inspector) error {
 }
 
 // MachineFiles lists the state machine's own files of a replica; see Log.Files.
-func MachineFiles(fs vfs.FS, dir string) ([]string, error) { return sealedFiles(fs, dir, filesDir) }
+func MachineFiles(fs vfs.FS, dir string) ([]string, error) {
+	return sealedFiles(fs, dir, layout.FilesDir)
+}
 
 func sealedFiles(fs vfs.FS, dir, sub string) ([]string, error) {
-	id, err := Identify(fs, dir)
+	id, err := layout.ReadIdentity(fs, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -100,19 +95,19 @@ func sealedFiles(fs vfs.FS, dir, sub string) ([]string, error) {
 
 // inspectPacks returns corruption as an error that names the file.
 func inspectPacks(fs vfs.FS, generation string, uid UID, in Inspector) error {
-	packed, corrupt, err := packs.List(fs, path.Join(generation, "packs"), path.Join(generation, mergedDir), uid)
+	packed, corrupt, err := packs.List(fs, path.Join(generation, "packs"), path.Join(generation, layout.MergedDir), uid)
 	if err = errors.Join(append(corrupt, err)...); err != nil {
 		return err
 	}
 	for i := range packed {
 		p := &packed[i]
 		if in.Pack != nil {
-			in.Pack(p.File, packedInfo(p.Info))
+			in.Pack(p.File, layout.DescribePack(p.Info))
 		}
 		if in.PackedEntry == nil {
 			continue
 		}
-		err := entriesOf(func(visit func(*packs.Command) error) error { return p.Check(fs, uid, visit) },
+		err := entry.FromPack(func(visit func(*packs.Command) error) error { return p.Check(fs, uid, visit) },
 			func(e *Entry) error { return in.PackedEntry(p.File, e) })
 		if err != nil {
 			return err
@@ -150,11 +145,11 @@ func decodeFrame(file string, f segment.Frame) InspectedFrame {
 	out := InspectedFrame{Frame: f, File: file}
 	switch {
 	case f.Kind != segment.KindEntry || len(f.Payload) == 0:
-	case f.Type == frameConfChange:
+	case f.Type == entry.TypeConfChange:
 		out.Change = describeChange(f.Payload)
 	default:
 		location := Location{Offset: uint32(f.PayloadOffset()), Length: uint32(len(f.Payload))}
-		out.Commands, out.Undecodable = parseCommands(nil, f.Payload, location)
+		out.Commands, out.Undecodable = entry.ParseCommands(nil, f.Payload, location)
 	}
 	return out
 }
@@ -180,7 +175,7 @@ type VerifyReport struct {
 // Verify reads every byte of a replica's segments, packs, checkpoints and state machine files, without modifying them.
 // An error means that the replica could not be read at all; corruption is listed in the report.
 func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
-	id, err := Identify(fs, dir)
+	id, err := layout.ReadIdentity(fs, dir)
 	if err != nil {
 		return VerifyReport{}, err
 	}
@@ -198,7 +193,7 @@ func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 		out.Problems = append(out.Problems,
 			fmt.Errorf("%w: segments of log %s in the directory of %s", ErrWrongLog, UID(r.UID), id.UID))
 	}
-	packed, corrupt, err := packs.List(fs, path.Join(gen, "packs"), path.Join(gen, mergedDir), id.UID)
+	packed, corrupt, err := packs.List(fs, path.Join(gen, "packs"), path.Join(gen, layout.MergedDir), id.UID)
 	if err != nil {
 		return VerifyReport{}, err
 	}
@@ -207,10 +202,10 @@ func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 		if err := packed[i].Check(fs, id.UID, nil); err != nil {
 			out.Problems = append(out.Problems, err)
 		}
-		out.Segments = append(out.Segments, packedInfo(packed[i].Info))
+		out.Segments = append(out.Segments, layout.DescribePack(packed[i].Info))
 	}
 	for _, s := range r.Segments {
-		out.Segments = append(out.Segments, segmentInfo(s))
+		out.Segments = append(out.Segments, layout.DescribeSegment(s))
 		out.TornFile = path.Join(gen, "log", s.Name)
 	}
 	ckpt, err := checkpoint.Open(fs, path.Join(gen, "ckpt"), checkpoint.KeepAll)
@@ -240,7 +235,7 @@ func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 
 // verifyFiles verifies the checksums of sealed files without interpreting them.
 func (r *VerifyReport) verifyFiles(fs vfs.FS, dir string) error {
-	for _, sub := range []string{mergedDir, filesDir} {
+	for _, sub := range []string{layout.MergedDir, layout.FilesDir} {
 		names, err := sealedFiles(fs, dir, sub)
 		if err != nil {
 			return err
@@ -253,7 +248,7 @@ func (r *VerifyReport) verifyFiles(fs vfs.FS, dir string) error {
 			if err != nil {
 				r.Problems = append(r.Problems, err)
 			}
-			if sub == filesDir {
+			if sub == layout.FilesDir {
 				r.Files++
 				r.FileBytes += size
 			}
@@ -277,7 +272,7 @@ func InspectCheckpoint(fs vfs.FS, dir string, yield func(key, value []byte) erro
 
 // ReadCheckpoint is like InspectCheckpoint, but also returns the term and time.
 func ReadCheckpoint(fs vfs.FS, dir string, yield func(key, value []byte) error) (CheckpointInfo, error) {
-	id, err := Identify(fs, dir)
+	id, err := layout.ReadIdentity(fs, dir)
 	if err != nil {
 		return CheckpointInfo{}, err
 	}
@@ -292,4 +287,13 @@ func ReadCheckpoint(fs vfs.FS, dir string, yield func(key, value []byte) error) 
 		ckpt.DropNewest()
 	}
 	return CheckpointInfo{}, checkpoint.ErrCorrupt
+}
+
+// describeChange formats a membership change for inspection tools.
+func describeChange(b []byte) string {
+	change := &raftpb.ConfChangeV2{}
+	if err := proto.Unmarshal(b, change); err != nil {
+		return "undecodable: " + err.Error()
+	}
+	return change.String()
 }

@@ -15,11 +15,10 @@ import (
 
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/layout"
+	"github.com/duolog/duolog/raftlog/internal/raftlib"
+	"github.com/duolog/duolog/raftlog/internal/segment"
 )
-
-// genesis is the index and term at which a log is created. No entry is stored there, so an empty replica must start
-// from a snapshot, which gives it the membership.
-const genesis = 1
 
 // Log is one replica of a replicated log. The host owns the raft library, the writer owns the tail of the segments, and
 // the applier owns the state machine. Each has its goroutines, and others write checkpoints and repair corruption. All
@@ -93,7 +92,9 @@ func Open(cfg Config) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Opening.markVerified(l)
+	if cfg.Opening != nil {
+		cfg.Opening.BeginReplay(l.Applied, l.Last)
+	}
 	l.start()
 	if l.loneVoter() {
 		if err := l.awaitSelf(); err != nil {
@@ -114,7 +115,7 @@ func prepare(cfg Config) (*Log, error) {
 		return nil, fmt.Errorf("log %s: invalid replica id 0", cfg.Dir)
 	}
 	if cfg.Options.BootID == "" {
-		cfg.Options.BootID = hostBootID(cfg.FS)
+		cfg.Options.BootID = segment.HostBootID(cfg.FS)
 	}
 	l := &Log{
 		cfg: cfg, opt: cfg.Options, configuring: newChanMutex(), switching: newChanMutex(), inline: newChanMutex(),
@@ -153,7 +154,7 @@ func (l *Log) openState() error {
 	if err := l.cfg.Machine.Restore(restoredCheckpoint{newest}); err != nil {
 		return fmt.Errorf("checkpoint %d: %w", newest.Index, err)
 	}
-	if got := l.cfg.Machine.Hash(); newest.Index > genesis && got != newest.Hash {
+	if got := l.cfg.Machine.Hash(); newest.Index > layout.Genesis && got != newest.Hash {
 		return fmt.Errorf("checkpoint %d restored to state hash %016x, expected %016x: %w",
 			newest.Index, got, newest.Hash, ErrDiverged)
 	}
@@ -183,7 +184,7 @@ func (l *Log) start() {
 
 // loneVoter reports whether this replica is the only member it knows of.
 func (l *Log) loneVoter() bool {
-	return soleVoter(l.view.Load().conf, l.cfg.Replica)
+	return raftlib.SoleVoter(l.view.Load().conf, l.cfg.Replica)
 }
 
 // awaitSelf waits until a single voter is the leader and has applied its log.

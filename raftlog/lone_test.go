@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 )
 
 var smallOptions = Options{
@@ -70,7 +70,7 @@ func TestTicketReturnsApplyResult(t *testing.T) {
 		t.Fatalf("entry read back: %v", err)
 	}
 	buf := make([]byte, len(big))
-	if err := l.ReadAt(t.Context(), e.Commands[0].BodyLocation(), 0, buf); err != nil || !bytes.Equal(buf, big) {
+	if err := l.ReadAt(t.Context(), bodyLocation(e.Commands[0]), 0, buf); err != nil || !bytes.Equal(buf, big) {
 		t.Fatalf("body read back from its place: %v", err)
 	}
 }
@@ -135,7 +135,7 @@ func TestRestartReplaysOnlyAfterCheckpoint(t *testing.T) {
 		if m2.Hash() != hash {
 			t.Fatalf("round %d: state hash %x after a restart, was %x", round, m2.Hash(), hash)
 		}
-		if m2.restored <= genesis {
+		if m2.restored <= layout.Genesis {
 			t.Fatalf("round %d: no checkpoint was used", round)
 		}
 		if replay := len(m2.order); replay > 160 {
@@ -300,20 +300,5 @@ func TestPowerLossAtEveryOperation(t *testing.T) {
 			mustPropose(t, l, set("after", "1"))
 			closeLog(t, l)
 		}
-	}
-}
-
-// TestBootIDOfThisMachine checks that on a real disk under Linux the log can distinguish a process crash from a machine
-// crash.
-func TestBootIDOfThisMachine(t *testing.T) {
-	if got := hostBootID(vfs.NewMemory()); got != "" {
-		t.Fatalf("boot id %q for a log in memory", got)
-	}
-	got := hostBootID(vfs.Disk{})
-	if runtime.GOOS == "linux" && len(got) != 36 {
-		t.Fatalf("boot id %q", got)
-	}
-	if again := hostBootID(vfs.Disk{}); again != got {
-		t.Fatalf("boot id %q, then %q", got, again)
 	}
 }

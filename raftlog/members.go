@@ -181,7 +181,7 @@ func (h *host) applyChange(index uint64, change *raftpb.ConfChangeV2, rejection 
 	var conf *raftpb.ConfState
 	if rejection == nil {
 		conf = proto.Clone(h.rn.ApplyConfChange(change)).(*raftpb.ConfState)
-		h.clock.setVoters(conf.Voters)
+		h.clock.SetVoters(conf.Voters)
 		h.publish(conf)
 		h.l.logger.Info("membership changed", "voters", conf.Voters, "learners", conf.Learners)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/memory"
+	"github.com/duolog/duolog/raftlog/internal/entry"
 )
 
 // Message is one message to another replica, as a list of buffers, so that entry bodies are not copied. A transport
@@ -100,8 +101,8 @@ func (h *host) encode(m *raftpb.Message) Message {
 		crc := s.CRC
 		if s.HasCRC {
 			s.Memory.Hold()
-		} else if given, ok := h.buffers.lookup(e.Data); ok {
-			crc, s.Memory = given.crc, given.memory
+		} else if given, ok := h.buffers.Lookup(e.Data); ok {
+			crc, s.Memory = given.CRC, given.Memory
 		} else {
 			crc = crc32c.Sum(s.Payload...)
 		}
@@ -204,7 +205,7 @@ func decodeEntries(b []byte, head, body, count int) ([]*raftpb.Entry, []uint32, 
 			return nil, nil, fmt.Errorf("%w: checksum mismatch in entry %d", ErrBadMessage, index)
 		}
 		e := &raftpb.Entry{Index: &index, Term: &term, Type: raftpb.EntryNormal.Enum()}
-		if h[0] == frameConfChange {
+		if h[0] == entry.TypeConfChange {
 			e.Type = raftpb.EntryConfChangeV2.Enum()
 		}
 		if length > 0 {
@@ -240,7 +241,7 @@ func (l *Log) Step(b []byte, block *memory.Block) error {
 	if m.GetType() == raftpb.MsgSnap && m.Snapshot.GetMetadata().GetIndex() == 0 {
 		return fmt.Errorf("%w: snapshot message has no snapshot", ErrBadMessage)
 	}
-	l.host.clock.observe(m.GetFrom(), in.sent)
+	l.host.clock.Observe(m.GetFrom(), in.sent)
 	block.Hold()
 	in.memory = block
 	l.inbox.addMessage(in, len(b), maxInboxMessage)
@@ -250,4 +251,11 @@ func (l *Log) Step(b []byte, block *memory.Block) error {
 // Unreachable reports that the last message to a peer was not delivered.
 func (l *Log) Unreachable(id ReplicaID) {
 	l.inbox.call(func() { l.host.rn.ReportUnreachable(uint64(id)) })
+}
+
+// send passes a message to the transport. A single voter has no transport and sends nothing.
+func (l *Log) send(m Message, to uint64) {
+	if l.cfg.Transport != nil {
+		l.cfg.Transport.Send(ReplicaID(to), m)
+	}
 }

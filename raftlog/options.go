@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/duolog/duolog/internal/diskactivity"
 	"github.com/duolog/duolog/internal/diskspace"
+	"github.com/duolog/duolog/raftlog/integrity"
 )
 
 // Flush is the durability guarantee of an acknowledgement.
@@ -83,7 +85,7 @@ type Options struct {
 	NoDirect bool
 
 	// Integrity records corrupt files; the logs of a node share it. Default: one for this log alone.
-	Integrity *Integrity
+	Integrity *integrity.Tracker
 
 	// Space monitors the disk; the logs of a node share it. Without it, a full disk stops the replica.
 	Space *diskspace.Monitor
@@ -91,7 +93,7 @@ type Options struct {
 	UseReserve bool
 
 	// Activity times the writes and syncs; the logs of a disk share it. Default: one for this log alone.
-	Activity *DiskActivity
+	Activity *diskactivity.Tracker
 	// Unfit reports whether other replicas should win elections. It must not block. Default: never.
 	Unfit func() bool
 
@@ -130,10 +132,10 @@ func (o Options) WithDefaults() Options {
 	o.MessageBytes = cmp.Or(o.MessageBytes, 2<<20)
 	o.SnapshotBytesPerSecond = cmp.Or(o.SnapshotBytesPerSecond, 64<<20)
 	if o.Integrity == nil {
-		o.Integrity = &Integrity{}
+		o.Integrity = &integrity.Tracker{}
 	}
 	if o.Activity == nil {
-		o.Activity = &DiskActivity{}
+		o.Activity = &diskactivity.Tracker{}
 	}
 	if o.Now == nil {
 		o.Now = time.Now

@@ -6,6 +6,7 @@ import (
 	"path"
 
 	"github.com/duolog/duolog/internal/sealed"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/packs"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
@@ -147,7 +148,7 @@ func (l *Log) offerPacks(o *offer) (files []snapshotFile) {
 		if p.Sequence >= first {
 			break
 		}
-		name := packPrefix + packs.Name(p.Sequence)
+		name := layout.PackPrefix + packs.Name(p.Sequence)
 		file := set.File(p.Sequence)
 		o.files[name] = func(buf []byte, off int64) (int, error) { return readFileAt(l.cfg.FS, file, buf, off) }
 		files = append(files, snapshotFile{Name: name, Bytes: p.Bytes})

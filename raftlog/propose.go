@@ -10,6 +10,7 @@ import (
 
 	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/worktime"
+	"github.com/duolog/duolog/raftlog/internal/entry"
 )
 
 // Ticket is a future for the result of a proposed command.
@@ -125,8 +126,8 @@ func failedTicket(err error) *Ticket {
 // call order, but see Command.Lane. The ticket returns the errors: ErrTooLarge, ErrFull (see WaitCapacity),
 // ErrNotLeader, ErrClosed, ErrFailed.
 func (l *Log) Propose(c Command) *Ticket {
-	if c.Kind == 0 || c.Kind >= firstInternalKind {
-		return failedTicket(fmt.Errorf("command kind %d is outside 1..%d: %w", c.Kind, firstInternalKind-1,
+	if c.Kind == 0 || c.Kind >= entry.FirstInternalKind {
+		return failedTicket(fmt.Errorf("command kind %d is outside 1..%d: %w", c.Kind, entry.FirstInternalKind-1,
 			ErrUndecodable))
 	}
 	if c.Size() > l.opt.CommandBytes || len(c.Head) > MaxHead {
@@ -185,7 +186,7 @@ func (l *Log) bundles(queue []*Ticket, now int64) (out []*bundle, rest []*Ticket
 			flush(i)
 			return out, queue[i:]
 		}
-		size := t.command.Size() + commandHeader
+		size := t.command.Size() + entry.CommandHeaderBytes
 		round += size
 		if l.isLarge(&t.command) {
 			flush(i)

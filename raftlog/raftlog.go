@@ -1,95 +1,54 @@
 package raftlog
 
 import (
-	"encoding/hex"
 	"io"
 	"log/slog"
 
-	"github.com/duolog/duolog/internal/memory"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/internal/entry"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/segment"
+	"github.com/duolog/duolog/raftlog/recovery"
 )
 
-// Index is an entry's position in a log. The first entry has index 2; index 1 marks the log's creation.
-type Index uint64
+// The types that the log shares with package offline.
+type (
+	// Index is an entry's position in a log. The first entry has index 2; index 1 marks the log's creation.
+	Index = entry.Index
+	// Term is a Raft term.
+	Term = entry.Term
+	// ReplicaID identifies one replica of one log. It is never reused.
+	ReplicaID = entry.ReplicaID
+	// UID identifies one incarnation of a log.
+	UID = entry.UID
+	// Command is the unit that a proposer appends to the log.
+	Command = entry.Command
+	// Checked is the known checksum of a part of a Command.
+	Checked = entry.Checked
+	// Applied is a command as Apply sees it.
+	Applied = entry.Applied
+	// Entry is one committed entry.
+	Entry = entry.Entry
+	// Location is a byte range in a log's segment files. It is valid only on one replica, and only while the segment
+	// exists.
+	Location = segment.Location
+	// SegmentInfo describes one segment file.
+	SegmentInfo = layout.SegmentInfo
+	// Identity is the log and replica that a directory belongs to.
+	Identity = layout.Identity
+	// Copy is a point-in-time copy of a log; see Log.Copy.
+	Copy = layout.Copy
+	// CopiedFile is one file of a Copy.
+	CopiedFile = layout.CopiedFile
+)
 
-// Term is a Raft term.
-type Term uint64
-
-// ReplicaID identifies one replica of one log. It is never reused, even by the same node: a replica that lost entries
-// rejoins under a new id.
-type ReplicaID uint64
-
-// UID identifies one incarnation of a log. It seeds the checksums of the log's frames.
-type UID [16]byte
-
-func (u UID) String() string { return hex.EncodeToString(u[:]) }
-
-// Location is a byte range in a log's segment files. It is valid only on one replica, and only while the segment
-// exists.
-type Location = segment.Location
-
-// Command is the unit that a proposer appends to the log: Head followed by Body. A large Body is written without a copy
-// and cached for a while. The log takes permanent ownership of both, unless Memory is set; then it holds a reference
-// for as long as it needs them.
-type Command struct {
-	Kind    uint8 // 1..127, defined by the state machine
-	Version uint8
-	Weight  uint32 // counts towards Options.BundleWeight; the engine counts records, so that ordinals fit in a position
-	Head    []byte
-	Body    []byte
-	Memory  *memory.Block // backs Head and Body, if their memory is reused
-	Checked Checked       // a part of Body whose checksum is known
-	// Urgent puts the command ahead of all queued non-urgent commands and exempts it from Options.ProposalBytes. It is
-	// for the few small commands that users wait for while clients have queued seconds of data.
-	Urgent bool
-	// Lazy defers the command until the next non-lazy command, until a caller waits for its ticket, or at most for one
-	// tick. It is exempt from Options.ProposalBytes. It is for coordinator records: a coordinator cannot undo a
-	// decision, so it waits for capacity before deciding.
-	Lazy bool
-	// Inline allows Propose to write and apply the command on the calling goroutine, if the command is small, and the
-	// log is idle and has no other members. Propose then blocks for the disk, and the caller must hold no locks.
-	Inline bool
-	// Lane, if not 0, means that the command's order matters only relative to commands of the same lane and commands
-	// without a lane. Within an entry, each lane's commands are stored contiguously, so that reading one lane reads
-	// little of the others.
-	Lane uint64
-}
-
-// Checked saves the log from checksumming most of a large body: CRC is the CRC-32C of Body[From:]. From is 0 if no
-// checksum is known.
-type Checked struct {
-	From int
-	CRC  uint32
-}
-
-// Size is the command's length in the log, without its header.
-func (c *Command) Size() int { return len(c.Head) + len(c.Body) }
+// KindPadding is the command kind, in every state machine, that fills the space of commands dropped by a salvage. Its
+// version is 1 and its bytes are zeros.
+const KindPadding = entry.KindPadding
 
 // MaxHead is the largest Command.Head in bytes.
 const MaxHead = 1<<16 - 1
-
-// Applied is a command as Apply sees it. Head and Body are only valid during Apply.
-type Applied struct {
-	Kind     uint8
-	Version  uint8
-	Head     []byte
-	Body     []byte
-	Location Location // covers Head and Body, which are contiguous
-	// Packed means that the command was read from a pack, which omits the entry's obsolete commands. Note is the value
-	// given to Pack for it.
-	Packed bool
-	Note   uint32
-}
-
-// Entry is one committed entry.
-type Entry struct {
-	Index    Index
-	Term     Term
-	Time     int64 // log time in Unix milliseconds; never decreases along the log
-	Commands []Applied
-}
 
 // Machine is the replicated state machine of a log. Apply, Freeze, Restore, Hash and SegmentClosed are never called
 // concurrently.
@@ -129,21 +88,6 @@ type Checkpoint interface {
 	Records(yield func(key, value []byte) error) error
 }
 
-// SegmentInfo describes one segment file.
-type SegmentInfo struct {
-	Sequence    uint64
-	First, Last Index // Last < First if the segment is empty
-	Bytes       int64 // bytes used, including the header
-	Closed      bool
-	FirstTime   int64 // log time of the first and the last entry, ms
-	LastTime    int64
-	// Packed means that the segment was deleted and a pack holds its live commands. Bytes is then the size of the pack,
-	// and Kept the size of the commands alone. Merged is the number of the pack if several segments share it.
-	Packed bool
-	Kept   int64
-	Merged uint64
-}
-
 // Transport carries messages to the other replicas of the log. Its methods must not block: a message that cannot be
 // queued is dropped, and the log resends it.
 type Transport interface {
@@ -171,7 +115,7 @@ type Config struct {
 	Transport Transport // nil for a single voter
 	Options   Options
 	Logger    *slog.Logger
-	Opening   *Opening          // reports the progress of Open; may be nil
+	Opening   *recovery.Tracker // reports the progress of Open; may be nil
 	Metrics   *metrics.Registry // receives the log's histograms; may be nil. Each log of a node needs its own label
 }
 

@@ -1,10 +1,11 @@
 package raftlog
 
 import (
-	"bytes"
 	"context"
 	"errors"
 
+	"github.com/duolog/duolog/raftlog/internal/entry"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/packs"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
@@ -18,21 +19,13 @@ func (l *Log) Segments() []SegmentInfo {
 	var out []SegmentInfo
 	for _, p := range f.packs.Packs() { // read last: a segment dropped in the meantime has its pack by then
 		if p.Sequence < segs[0].Sequence {
-			out = append(out, packedInfo(p))
+			out = append(out, layout.DescribePack(p))
 		}
 	}
 	for _, s := range segs {
-		out = append(out, segmentInfo(s))
+		out = append(out, layout.DescribeSegment(s))
 	}
 	return out
-}
-
-func packedInfo(p packs.Info) SegmentInfo {
-	return SegmentInfo{
-		Sequence: p.Sequence, First: Index(p.First), Last: Index(p.Last), Bytes: p.Bytes, Closed: true,
-		FirstTime: p.FirstTime,
-		LastTime:  p.LastTime, Packed: true, Kept: p.Kept, Merged: p.Merged,
-	}
 }
 
 // orCompacted returns the segment's error if the data is in no pack either.
@@ -62,10 +55,10 @@ func (l *Log) ReadAt(ctx context.Context, p Location, off int, buf []byte) error
 // Locate returns the location of entry i's commands, starting at the first command's header.
 func (l *Log) Locate(i Index) (Location, error) {
 	p, err := l.seg().Locate(uint64(i))
-	if err != nil || p.Length < timeBytes {
+	if err != nil || p.Length < entry.TimeBytes {
 		return Location{}, err
 	}
-	return Location{Segment: p.Segment, Offset: p.Offset + timeBytes, Length: p.Length - timeBytes}, nil
+	return Location{Segment: p.Segment, Offset: p.Offset + entry.TimeBytes, Length: p.Length - entry.TimeBytes}, nil
 }
 
 // ReadEntry reads entry i, which must be applied, from disk and verifies it. It returns ErrCompacted if the entry was
@@ -131,6 +124,35 @@ func (l *Log) ScanTo(from, to Index, fn func(e *Entry) error) error {
 	return nil
 }
 
+// Scan calls fn for every applied entry at or after from that carries state machine commands. Entries are read from
+// disk and verified. State machines use it to rebuild derived data. The entry's bytes are valid until fn returns.
+func (l *Log) Scan(from Index, fn func(e *Entry) error) error {
+	applied := l.applied.Load()
+	return l.scanLog(from, Index(applied), fn)
+}
+
+// errScanDone ends a scan early.
+var errScanDone = errors.New("scan complete")
+
+// scanLog is Scan up to and including entry to.
+func (l *Log) scanLog(from, to Index, fn func(e *Entry) error) error {
+	var e Entry
+	err := l.seg().Scan(uint64(from), func(s segment.Entry, location Location) error {
+		if s.Index > uint64(to) {
+			return errScanDone
+		}
+		var ok bool
+		if e, ok = decodeMachineEntry(&s, location, e.Commands); ok {
+			return fn(&e)
+		}
+		return nil
+	})
+	if err == errScanDone {
+		return nil
+	}
+	return err
+}
+
 // recentBytes is the amount of cached entries fetched at a time.
 const recentBytes = 4 << 20
 
@@ -174,38 +196,9 @@ func releaseAll(entries []segment.Entry) {
 func (l *Log) scanPack(
 	ctx context.Context, from *packs.Set, sequence uint64, first, last Index, fn func(*Entry) error,
 ) error {
-	return entriesOf(func(visit func(*packs.Command) error) error {
+	return entry.FromPack(func(visit func(*packs.Command) error) error {
 		return l.reportPack(from, sequence, from.Scan(ctx, sequence, uint64(first), uint64(last), visit))
 	}, fn)
-}
-
-// entriesOf groups the commands that scan visits into entries.
-func entriesOf(scan func(visit func(*packs.Command) error) error, fn func(*Entry) error) error {
-	var e Entry
-	flush := func() error {
-		if len(e.Commands) == 0 {
-			return nil
-		}
-		return fn(&e)
-	}
-	err := scan(func(c *packs.Command) error {
-		if Index(c.Index) != e.Index {
-			if err := flush(); err != nil {
-				return err
-			}
-			e = Entry{Index: Index(c.Index), Term: Term(c.Term), Time: c.Time}
-		}
-		b := bytes.Clone(c.Bytes)
-		e.Commands = append(e.Commands, Applied{
-			Kind: c.Kind, Version: c.Version, Head: b[:c.Head:c.Head], Body: b[c.Head:], Packed: true, Note: c.Note,
-			Location: Location{Segment: c.Segment, Offset: c.Offset, Length: uint32(len(b))},
-		})
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	return flush()
 }
 
 // SegmentFile returns the path of a segment's file or pack, for error messages.

@@ -9,12 +9,13 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/duolog/duolog/raftlog/internal/entry"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
 // ready processes one Ready: it fills in the payloads and dispatches every message.
 func (h *host) ready(rd raft.Ready) {
-	defer h.buffers.releaseAll()
+	defer h.buffers.ReleaseAll()
 	if !raft.IsEmptySnap(rd.Snapshot) {
 		h.dropReceived(0)
 	}
@@ -75,9 +76,9 @@ func (h *host) receive(e *raftpb.Entry) {
 	if h.pending[key] != nil {
 		return
 	}
-	if given, ok := h.buffers.lookup(e.Data); ok {
+	if given, ok := h.buffers.Lookup(e.Data); ok {
 		h.pending[key] = &payload{
-			prefix: e.Data, crc: given.crc, time: payloadTime(e.Data), memory: given.memory, received: true,
+			prefix: e.Data, crc: given.CRC, time: entry.PayloadTime(e.Data), memory: given.Memory, received: true,
 		}
 		h.received = key.index
 	}
@@ -125,9 +126,9 @@ func (h *host) updateLeadership(s *raft.SoftState) {
 
 // toStored converts an entry to its segment representation.
 func (h *host) toStored(e *raftpb.Entry) segment.Entry {
-	out := segment.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Type: frameNormal}
+	out := segment.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Type: entry.TypeNormal}
 	if e.GetType() != raftpb.EntryNormal {
-		out.Type = frameConfChange
+		out.Type = entry.TypeConfChange
 		if len(e.Data) > 0 {
 			out.Payload = [][]byte{e.Data}
 		}
@@ -143,7 +144,7 @@ func (h *host) toStored(e *raftpb.Entry) segment.Entry {
 	}
 	if len(e.Data) > 0 {
 		out.Payload = [][]byte{e.Data}
-		out.Time = payloadTime(e.Data)
+		out.Time = entry.PayloadTime(e.Data)
 	}
 	return out
 }
@@ -171,7 +172,7 @@ func (h *host) toWriter(m *raftpb.Message) {
 	for i, e := range m.Entries {
 		w.entries[i] = h.toStored(e)
 		// An entry without a time (a no-op or a membership change) gets the highest time so far.
-		if highest := h.clock.floor(w.entries[i].Time); w.entries[i].Time == 0 {
+		if highest := h.clock.Floor(w.entries[i].Time); w.entries[i].Time == 0 {
 			w.entries[i].Time = highest
 		}
 	}
@@ -195,8 +196,8 @@ func (h *host) toApplier(m *raftpb.Message) {
 			c.payload = *p
 			delete(h.pending, key)
 		} else {
-			given, _ := h.buffers.lookup(e.Data)
-			c.payload = payload{prefix: e.Data, memory: given.memory}
+			given, _ := h.buffers.Lookup(e.Data)
+			c.payload = payload{prefix: e.Data, memory: given.Memory}
 		}
 		c.bundle = h.resolveWaiting(key.index, key.term)
 		w.entries[i] = c

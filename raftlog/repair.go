@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/duolog/duolog/raftlog/integrity"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
@@ -77,7 +79,7 @@ func (l *Log) avoidLeadership(ctx context.Context) {
 }
 
 // patch repairs the frames of a segment one by one, as long as that makes progress.
-func (l *Log) patch(c Corruption, peers []*remote) {
+func (l *Log) patch(c integrity.Corruption, peers []*remote) {
 	for done := int64(-1); ; {
 		at, ok := errors.AsType[*segment.CorruptError](c.Err)
 		if !ok || at.Offset <= done {
@@ -102,8 +104,8 @@ type CheckpointRewriter interface {
 
 // corruptCheckpoint reports whether a file of a checkpoint is recorded as corrupt.
 func (l *Log) corruptCheckpoint() bool {
-	return slices.ContainsFunc(l.opt.Integrity.Of(l.cfg.Dir), func(c Corruption) bool {
-		return strings.HasPrefix(nameInGeneration(c.File), ckptPrefix)
+	return slices.ContainsFunc(l.opt.Integrity.Of(l.cfg.Dir), func(c integrity.Corruption) bool {
+		return strings.HasPrefix(nameInGeneration(c.File), layout.CheckpointPrefix)
 	})
 }
 

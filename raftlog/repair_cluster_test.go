@@ -15,6 +15,9 @@ import (
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/integrity"
+	"github.com/duolog/duolog/raftlog/internal/entry"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
@@ -29,7 +32,7 @@ type repairNode struct {
 	c         *repairCluster
 	id        ReplicaID
 	disk      *vfs.Fault
-	integrity Integrity
+	integrity integrity.Tracker
 	stop      func() // nil while the node is down
 
 	mu      sync.Mutex
@@ -113,7 +116,7 @@ func (n *repairNode) start(voters []ReplicaID) {
 				n.set(true, nil, nil)
 				err = errors.Join(l.Close(), l.Failed())
 			}
-			if IsCorrupt(err) {
+			if integrity.IsCorrupt(err) {
 				err = Repair(ctx, cfg, err)
 			}
 			if err != nil && ctx.Err() == nil && !n.disk.Crashed() {
@@ -172,7 +175,7 @@ func (n *repairNode) serveRepair(ctx context.Context, request []byte) ([]byte, e
 	case !up:
 		return nil, errNodeDown
 	case l == nil:
-		return n.integrity.ServeRepair(n.disk, UID{7}, request)
+		return ServeClosedRepair(&n.integrity, n.disk, UID{7}, request)
 	}
 	return l.ServeRepair(ctx, request)
 }
@@ -237,7 +240,7 @@ func (c *repairCluster) awaitHealthy(ids ...ReplicaID) {
 	}
 }
 
-func (n *repairNode) generation() int { return get(Identify(n.disk, repairDir)).Generation }
+func (n *repairNode) generation() int { return get(layout.ReadIdentity(n.disk, repairDir)).Generation }
 
 // files lists a directory of the current generation.
 func (n *repairNode) files(sub, suffix string) (files []string) {
@@ -254,7 +257,7 @@ func (n *repairNode) files(sub, suffix string) (files []string) {
 func (n *repairNode) frameOf(record int) (file string, off int64) {
 	for _, file := range n.files("log", ".log") {
 		if at := strings.Index(string(get(vfs.ReadFile(n.disk, file, 1<<20))), recordKey(record)); at >= 0 {
-			return file, int64(at) - timeBytes - commandHeader - frameHeaderBytes
+			return file, int64(at) - entry.TimeBytes - entry.CommandHeaderBytes - frameHeaderBytes
 		}
 	}
 	n.c.t.Fatalf("replica %d has record %d in no segment", n.id, record)

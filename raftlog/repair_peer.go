@@ -18,6 +18,8 @@ import (
 
 	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/integrity"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
@@ -30,7 +32,7 @@ type RepairTransport interface {
 	RepairPeers() []RepairPeer
 }
 
-// RepairPeer sends a request to Log.ServeRepair or Integrity.ServeRepair of another node.
+// RepairPeer sends a request to Log.ServeRepair or ServeClosedRepair of another node.
 type RepairPeer func(ctx context.Context, request []byte) ([]byte, error)
 
 // Operations of the repair protocol.
@@ -117,22 +119,22 @@ func (l *Log) ServeRepair(ctx context.Context, request []byte) ([]byte, error) {
 	return nil, fmt.Errorf("repair operation %q: %w", r.Op, ErrBadMessage)
 }
 
-// ServeRepair handles a repair request for a replica that cannot be opened because it is corrupt. Its intact entries
-// may be the only copies available to another replica.
-func (in *Integrity) ServeRepair(fs vfs.FS, uid UID, request []byte) ([]byte, error) {
+// ServeClosedRepair handles a repair request for a replica that cannot be opened because it is corrupt. Its intact
+// entries may be the only copies available to another replica.
+func ServeClosedRepair(in *integrity.Tracker, fs vfs.FS, uid UID, request []byte) ([]byte, error) {
 	r, err := decodeRepairRequest(request)
 	if err != nil {
 		return nil, err
 	}
 	all := in.Corruptions()
-	i := slices.IndexFunc(all, func(c Corruption) bool { return c.log == uid })
+	i := slices.IndexFunc(all, func(c integrity.Corruption) bool { return c.Log == uid })
 	switch {
 	case i >= 0 && r.Op == opStatus:
 		return json.Marshal(peerStatus{Corrupt: true})
 	case i < 0 || r.Op != opEntry:
 		return nil, errors.New("log is not open on this node")
 	}
-	id, err := Identify(fs, all[i].Dir)
+	id, err := layout.ReadIdentity(fs, all[i].Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +181,7 @@ func (l *Log) offerRepair(ctx context.Context, id string, term uint64) ([]byte, 
 func (l *Log) guardOffer(o *offer) {
 	for name, read := range o.files {
 		o.files[name] = func(buf []byte, off int64) (int, error) {
-			if l.opt.Integrity.known(l.cfg.Dir, name) {
+			if l.opt.Integrity.Known(l.cfg.Dir, name) {
 				return 0, fmt.Errorf("%w: %s", ErrCorrupt, l.storedPath(name))
 			}
 			n, err := read(buf, off)
@@ -259,7 +261,7 @@ func (l *Log) entrySource(peers []*remote) segment.Source {
 
 // reportToSource notifies a replica that a file copied from it failed verification, so that it verifies its own copy.
 func (l *Log) reportToSource(source ReplicaID, cause error, file string) {
-	if !IsCorrupt(cause) {
+	if !integrity.IsCorrupt(cause) {
 		return
 	}
 	for _, p := range l.pollPeers() {

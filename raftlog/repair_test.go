@@ -10,6 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 )
 
 // Each corruption hits a replica at a position that depends on its id.
@@ -62,7 +63,7 @@ func TestRepair(t *testing.T) {
 							if detected, repaired := n.integrity.Counts(); detected == 0 || repaired != detected {
 								c.t.Errorf("replica %d: %d files detected, %d repaired", id, detected, repaired)
 							}
-							if inPlace := n.generation() == firstGeneration; inPlace != k.inPlace {
+							if inPlace := n.generation() == layout.FirstGeneration; inPlace != k.inPlace {
 								c.t.Errorf("replica %d: repaired in place: %t, want %t", id, inPlace, k.inPlace)
 							}
 						}
@@ -172,7 +173,7 @@ func TestRepairWithoutHealthyReplicaKeepsData(t *testing.T) {
 		<-time.After(2 * time.Minute)
 		c.write(1)
 		for _, n := range c.nodes[:3] {
-			if !n.open().Corrupt() || n.generation() != firstGeneration {
+			if !n.open().Corrupt() || n.generation() != layout.FirstGeneration {
 				c.t.Errorf("replica %d was replaced by a corrupt copy", n.id)
 			}
 		}
@@ -197,7 +198,7 @@ func TestRepairOfUnreadableTail(t *testing.T) {
 				hit(n)
 				c.start(2)
 				<-time.After(time.Minute)
-				if n.open() != nil || n.generation() != firstGeneration {
+				if n.open() != nil || n.generation() != layout.FirstGeneration {
 					c.t.Fatal("the replica rejoined although a voter is down")
 				}
 				c.start(3)
@@ -254,7 +255,7 @@ func TestCrashDuringReplacement(t *testing.T) {
 			n.scrub()
 			c.await("the replica crashes or is replaced", func() bool {
 				l := n.open()
-				return n.disk.Crashed() || l != nil && l.files.Load().generation > firstGeneration
+				return n.disk.Crashed() || l != nil && l.files.Load().generation > layout.FirstGeneration
 			})
 			crashed = n.disk.Crashed()
 			c.stop(2)

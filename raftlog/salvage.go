@@ -14,7 +14,10 @@ import (
 
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/entry"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/packs"
+	"github.com/duolog/duolog/raftlog/internal/raftlib"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
@@ -88,7 +91,7 @@ type salvage struct {
 // and must be discarded.
 func Salvage(cfg SalvageConfig) (notes []string, err error) {
 	s := &salvage{SalvageConfig: cfg}
-	if s.id, err = Identify(cfg.FS, cfg.Dir); err != nil {
+	if s.id, err = layout.ReadIdentity(cfg.FS, cfg.Dir); err != nil {
 		return nil, err
 	}
 	s.generation = path.Join(cfg.Dir, strconv.Itoa(s.id.Generation))
@@ -114,7 +117,7 @@ func (s *salvage) sub(name string) string { return path.Join(s.generation, name)
 // chooseCheckpoint finds the newest intact checkpoint. If there is none, a log that is still complete can be replayed
 // from its beginning.
 func (s *salvage) chooseCheckpoint() (*checkpoint.Inventory, error) {
-	inventory, err := checkpoint.TakeInventory(s.FS, s.sub(ckptPrefix))
+	inventory, err := checkpoint.TakeInventory(s.FS, s.sub(layout.CheckpointPrefix))
 	if err != nil {
 		return nil, err
 	}
@@ -123,21 +126,21 @@ func (s *salvage) chooseCheckpoint() (*checkpoint.Inventory, error) {
 	if inventory.Newest == nil || proto.Unmarshal(inventory.Newest.Members, conf) != nil {
 		return nil, none
 	}
-	s.replicated = !soleVoter(conf, s.id.Replica)
+	s.replicated = !raftlib.SoleVoter(conf, s.id.Replica)
 	if len(inventory.Intact) == 0 {
-		segments, err := segment.Files(s.FS, s.sub(logPrefix))
+		segments, err := segment.Files(s.FS, s.sub(layout.LogPrefix))
 		if err != nil {
 			return nil, err
 		}
-		salvaged, err := segment.Salvaged(s.FS, s.sub(logPrefix))
-		complete := len(segments) > 0 && strings.HasPrefix(segments[0], fmt.Sprintf("%020d-", genesis+1))
+		salvaged, err := segment.Salvaged(s.FS, s.sub(layout.LogPrefix))
+		complete := len(segments) > 0 && strings.HasPrefix(segments[0], fmt.Sprintf("%020d-", layout.Genesis+1))
 		if err != nil || salvaged || !complete || s.replicated {
 			return nil, errors.Join(none, err)
 		}
 		s.restarted = true
 		err = inventory.StageEmpty(s.FS, checkpoint.Meta{
-			UID: s.id.UID, Replica: uint64(s.id.Replica), Top: inventory.Newest.Top, Index: genesis, Term: genesis,
-			Members: inventory.Newest.Members,
+			UID: s.id.UID, Replica: uint64(s.id.Replica), Top: inventory.Newest.Top,
+			Index: layout.Genesis, Term: layout.Genesis, Members: inventory.Newest.Members,
 		})
 		if err != nil {
 			return nil, err
@@ -157,7 +160,7 @@ func (s *salvage) chooseCheckpoint() (*checkpoint.Inventory, error) {
 
 func (s *salvage) salvageFiles(inventory *checkpoint.Inventory) error {
 	floor := segment.Floor{Index: s.from.Index, Term: s.from.Term}
-	err := segment.Salvage(s.FS, s.id.UID, s.sub(logPrefix), floor, func(h *segment.Hole) ([]byte, error) {
+	err := segment.Salvage(s.FS, s.id.UID, s.sub(layout.LogPrefix), floor, func(h *segment.Hole) ([]byte, error) {
 		payload, err := s.repairEntry(h)
 		if s.rebuilt {
 			// before the segment changes: a start from an older checkpoint would apply the entry
@@ -168,7 +171,7 @@ func (s *salvage) salvageFiles(inventory *checkpoint.Inventory) error {
 		s.Machine.Dropped(&Entry{Index: Index(f.Index), Time: f.Time, Commands: decodeFrame("", f).Commands})
 	})
 	if err == nil {
-		err = packs.Salvage(s.FS, s.sub(packPrefix), s.sub(mergedDir), s.id.UID, s.repairPack)
+		err = packs.Salvage(s.FS, s.sub(layout.PackPrefix), s.sub(layout.MergedDir), s.id.UID, s.repairPack)
 	}
 	if err != nil {
 		return err
@@ -190,16 +193,16 @@ func (s *salvage) salvageFiles(inventory *checkpoint.Inventory) error {
 
 // replay passes every entry that is not superseded to the machine, in order.
 func (s *salvage) replay() error {
-	segments, err := segment.Files(s.FS, s.sub(logPrefix))
+	segments, err := segment.Files(s.FS, s.sub(layout.LogPrefix))
 	if err != nil {
 		return err
 	}
-	first, err := segment.ReadHeader(s.FS, path.Join(s.sub(logPrefix), segments[0]))
+	first, err := segment.ReadHeader(s.FS, path.Join(s.sub(layout.LogPrefix), segments[0]))
 	if err != nil {
 		return err
 	}
 	show := func(e *Entry) error {
-		if s.Machine == nil || len(e.Commands) == 0 || e.Commands[0].Kind >= firstInternalKind {
+		if s.Machine == nil || len(e.Commands) == 0 || e.Commands[0].Kind >= entry.FirstInternalKind {
 			return nil
 		}
 		return s.Machine.Entry(e)
@@ -224,12 +227,12 @@ func (s *salvage) replay() error {
 			if f.Kind != segment.KindEntry {
 				return nil
 			}
-			if f.Type == frameConfChange && f.Index > s.from.Index {
+			if f.Type == entry.TypeConfChange && f.Index > s.from.Index {
 				s.replicated = true
 			}
 			e := Entry{Index: Index(f.Index), Term: Term(f.Term), Time: f.Time}
 			if len(f.Commands) > 0 && f.Undecodable == nil {
-				e.Commands, _ = parseCommands(nil, bytes.Clone(f.Payload),
+				e.Commands, _ = entry.ParseCommands(nil, bytes.Clone(f.Payload),
 					Location{Segment: sequence, Offset: uint32(f.PayloadOffset())})
 			}
 			pending = append(slices.DeleteFunc(pending, func(p Entry) bool { return p.Index >= e.Index }), e)

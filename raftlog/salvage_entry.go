@@ -9,13 +9,10 @@ import (
 	"slices"
 
 	"github.com/duolog/duolog/internal/crc32c"
+	"github.com/duolog/duolog/raftlog/internal/entry"
 	"github.com/duolog/duolog/raftlog/internal/packs"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
-
-// KindPadding is the command kind, in every state machine, that fills the space of commands dropped by Salvage. Its
-// version is 1 and its bytes are zeros.
-const KindPadding = 127
 
 // Section is a part of an entry that has its own CRC-32C.
 type Section struct {
@@ -112,7 +109,7 @@ func (s *salvage) rebuild(h *segment.Hole) (payload []byte, ok bool, err error) 
 			return nil, false, nil
 		}
 	}
-	h.Type, h.Term = frameNormal, max(h.Term, uint64(e.Term))
+	h.Type, h.Term = entry.TypeNormal, max(h.Term, uint64(e.Term))
 	if h.Payload == nil {
 		h.Time = max(h.Time, e.Time)
 	}
@@ -122,10 +119,10 @@ func (s *salvage) rebuild(h *segment.Hole) (payload []byte, ok bool, err error) 
 
 // sections parses a candidate payload for a hole. The returned entry aliases the payload.
 func (s *salvage) sections(h *segment.Hole, payload []byte) (e *Entry, sections []Section, ok bool) {
-	if h.Type != frameNormal {
+	if h.Type != entry.TypeNormal {
 		return nil, nil, true
 	}
-	commands, err := parseCommands(nil, payload, Location{Segment: h.Sequence, Offset: uint32(h.Offset)})
+	commands, err := entry.ParseCommands(nil, payload, Location{Segment: h.Sequence, Offset: uint32(h.Offset)})
 	e = &Entry{Index: Index(h.Index), Term: Term(h.Term), Time: h.Time, Commands: commands}
 	if err == nil && s.Machine != nil {
 		sections = s.Machine.Sections(e)
@@ -179,14 +176,16 @@ func layOut(h *segment.Hole, commands []RebuiltCommand) ([]byte, error) {
 	}
 	payload := binary.LittleEndian.AppendUint64(nil, uint64(h.Time))
 	pad := func(bytes int) {
-		padding := Command{Kind: KindPadding, Version: 1, Body: make([]byte, bytes-commandHeader)}
-		payload = append(putCommandHeader(payload, &padding), padding.Body...)
+		padding := Command{Kind: KindPadding, Version: 1, Body: make([]byte, bytes-entry.CommandHeaderBytes)}
+		payload = append(entry.AppendCommandHeader(payload, &padding), padding.Body...)
 	}
 	for _, rebuilt := range commands {
 		c := rebuilt.Encode(0)
-		slack := func() int { return int(rebuilt.End) - int(h.Offset) - len(payload) - commandHeader - c.Size() }
+		slack := func() int {
+			return int(rebuilt.End) - int(h.Offset) - len(payload) - entry.CommandHeaderBytes - c.Size()
+		}
 		if rebuilt.End > 0 {
-			if slack() >= commandHeader {
+			if slack() >= entry.CommandHeaderBytes {
 				pad(slack())
 			} else if slack() > 0 {
 				c = rebuilt.Encode(slack())
@@ -195,9 +194,9 @@ func layOut(h *segment.Hole, commands []RebuiltCommand) ([]byte, error) {
 				return nil, fmt.Errorf("a rebuilt command does not fit before byte %d", rebuilt.End)
 			}
 		}
-		payload = append(append(putCommandHeader(payload, &c), c.Head...), c.Body...)
+		payload = append(append(entry.AppendCommandHeader(payload, &c), c.Head...), c.Body...)
 	}
-	if len(payload) < h.Min && h.Max-len(payload) >= commandHeader {
+	if len(payload) < h.Min && h.Max-len(payload) >= entry.CommandHeaderBytes {
 		pad(h.Max - len(payload))
 	}
 	return payload, nil
@@ -214,7 +213,7 @@ func (s *salvage) repairPack(r *packs.Recovered) error {
 	for _, c := range r.Corrupt {
 		p.Corrupt = append(p.Corrupt, CorruptCommand{Index(c.Index), c.Offset, c.Bytes})
 	}
-	_ = entriesOf(func(visit func(*packs.Command) error) error { // neither function fails
+	_ = entry.FromPack(func(visit func(*packs.Command) error) error { // neither function fails
 		for i := range r.Commands {
 			_ = visit(&r.Commands[i])
 		}

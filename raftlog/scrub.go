@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/integrity"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 )
 
 // Scrub verifies every file of the replica once, reading through fs, which may throttle. Corrupt files are reported
@@ -23,11 +25,11 @@ func (l *Log) Scrub(ctx context.Context, fs vfs.FS) error {
 	first := rand.IntN(len(names)) // there is always a segment
 	var failed []error
 	for _, name := range slices.Concat(names[first:], names[:first]) {
-		if l.opt.Integrity.known(l.cfg.Dir, name) {
+		if l.opt.Integrity.Known(l.cfg.Dir, name) {
 			continue
 		}
 		err := l.verifyFile(fs, name)
-		if base, isSegment := strings.CutPrefix(name, logPrefix); isSegment && err == nil {
+		if base, isSegment := strings.CutPrefix(name, layout.LogPrefix); isSegment && err == nil {
 			err = l.seg().ScrubTable(fs, base)
 		}
 		switch {
@@ -35,7 +37,7 @@ func (l *Log) Scrub(ctx context.Context, fs vfs.FS) error {
 			return context.Cause(ctx)
 		case l.ctx.Err() != nil:
 			return ErrClosed
-		case IsCorrupt(err):
+		case integrity.IsCorrupt(err):
 			_ = l.ReportCorruption(name, err)
 		case err != nil && !errors.Is(err, ErrCompacted):
 			failed = append(failed, err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/duolog/duolog/raftlog/internal/entry"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
@@ -65,7 +66,7 @@ func (w *simWorld) compareDisks(a, b *simNode) {
 // describeStored omits the time of entries that carry none, because each replica assigns its own.
 func describeStored(e *segment.Entry) string {
 	body := slices.Concat(e.Payload...)
-	if e.Type != frameNormal || len(body) == 0 {
+	if e.Type != entry.TypeNormal || len(body) == 0 {
 		return fmt.Sprintf("index %d term %d type %d, %d bytes %x", e.Index, e.Term, e.Type, len(body),
 			bytesDigest(body))
 	}
@@ -109,7 +110,7 @@ func (w *simWorld) compareScanned(n *simNode, e *Entry) {
 // readBack reads a body by its location, as consumers do.
 func (w *simWorld) readBack(l *Log, e *Entry) error {
 	for i := range e.Commands {
-		location := e.Commands[i].BodyLocation()
+		location := bodyLocation(e.Commands[i])
 		buf := make([]byte, location.Length)
 		if err := l.ReadAt(context.Background(), location, 0, buf); err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 )
 
 // rotDisk flips a bit in old data of a stopped replica. The replica may fail at startup, when it reads the data, or
@@ -39,7 +40,7 @@ func (w *simWorld) rotDisk(rng *rand.Rand) {
 // write.
 func (n *simNode) oldFiles() (files []string) {
 	dir := fmt.Sprintf("replica-%d", n.id)
-	files = append(files, path.Join(dir, currentFile))
+	files = append(files, path.Join(dir, layout.CurrentFile))
 	generations, _ := n.disk.List(dir)
 	for _, generation := range generations {
 		for _, sub := range []string{"log", "ckpt"} {

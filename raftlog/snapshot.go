@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
@@ -47,22 +48,15 @@ type snapshots struct {
 }
 
 const (
-	maxOffers  = 2
-	offerLife  = 10 * time.Minute // since the last read
-	pullChunk  = 256 << 10
-	ckptPrefix = "ckpt/"
-	logPrefix  = "log/"
-	packPrefix = "packs/"
-	// mergedDir holds merged packs, and filesDir the state machine's files. Builds that predate them reject a snapshot
-	// with such files, so none may be created while such a node is in the cluster.
-	mergedDir = "merged"
-	filesDir  = "files"
+	maxOffers = 2
+	offerLife = 10 * time.Minute // since the last read
+	pullChunk = 256 << 10
 )
 
 // generationDirs are the directories of a generation; sealedPrefixes are those that hold sealed files.
 var (
-	generationDirs = []string{"log", "ckpt", "packs", mergedDir, filesDir}
-	sealedPrefixes = []string{mergedDir + "/", filesDir + "/"}
+	generationDirs = []string{"log", "ckpt", "packs", layout.MergedDir, layout.FilesDir}
+	sealedPrefixes = []string{layout.MergedDir + "/", layout.FilesDir + "/"}
 )
 
 // installSnapshot switches to the generation prepared for a snapshot that raft has accepted. It runs on the writer,
@@ -181,10 +175,10 @@ func (h *host) skipTo(index uint64) {
 		}
 	}
 	newest := h.l.ckpt().Newest()
-	h.clock.floor(newest.Time)
+	h.clock.Floor(newest.Time)
 	conf, err := confOf(newest)
 	if err == nil {
-		h.clock.setVoters(conf.Voters)
+		h.clock.SetVoters(conf.Voters)
 		h.publish(conf)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/duolog/duolog/internal/sealed"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/packs"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
@@ -140,7 +141,8 @@ func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prep
 	adopted, err := ckpt.Adopt(m.Checkpoint, uint64(l.cfg.Replica))
 	if err != nil {
 		for _, f := range m.Files {
-			if strings.HasPrefix(f.Name, ckptPrefix) { // any of the checkpoint files may be the corrupt one
+			// Any of the checkpoint files may be the corrupt one.
+			if strings.HasPrefix(f.Name, layout.CheckpointPrefix) {
 				l.reportToSource(leader, err, f.Name)
 				err = errors.Join(err, l.cfg.FS.Remove(path.Join(dir, f.Name)))
 			}
@@ -158,9 +160,9 @@ func (l *Log) pull(from Fetcher, leader ReplicaID, snap *raftpb.Snapshot) (*prep
 // fetches it again; the other files are kept.
 func (l *Log) checkPulled(file, name string) (err error) {
 	switch {
-	case strings.HasPrefix(name, logPrefix):
+	case strings.HasPrefix(name, layout.LogPrefix):
 		_, err = segment.CheckCopied(l.cfg.FS, [16]byte(l.cfg.UID), file)
-	case strings.HasPrefix(name, packPrefix):
+	case strings.HasPrefix(name, layout.PackPrefix):
 		_, err = packs.Check(l.cfg.FS, file, [16]byte(l.cfg.UID), nil)
 	case slices.Contains(sealedPrefixes, path.Dir(name)+"/"):
 		err = sealed.Check(l.cfg.FS, file, [16]byte(l.cfg.UID))
@@ -177,7 +179,7 @@ func (l *Log) beginPull(dir, id string) error {
 	buf := make([]byte, len(id)+1)
 	if n, err := readFileAt(fs, marker, buf, 0); err == nil && string(buf[:n]) == id {
 		// missing if an older build started the download
-		return errors.Join(fs.MkdirAll(path.Join(dir, mergedDir)), fs.MkdirAll(path.Join(dir, filesDir)))
+		return errors.Join(fs.MkdirAll(path.Join(dir, layout.MergedDir)), fs.MkdirAll(path.Join(dir, layout.FilesDir)))
 	}
 	if err := fs.RemoveAll(dir); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 )
 
 // offer is a manifest that this replica has sent and whose files it keeps pinned.
@@ -30,7 +31,7 @@ type offer struct {
 func (l *Log) snapshotManifest() *raftpb.Snapshot {
 	newest := l.ckpt().Newest()
 	conf, err := confOf(newest)
-	if err != nil || newest.Index <= genesis || !containsMembers(conf, l.view.Load().conf) {
+	if err != nil || newest.Index <= layout.Genesis || !containsMembers(conf, l.view.Load().conf) {
 		return nil
 	}
 	s := &l.snaps
@@ -128,10 +129,10 @@ func (l *Log) offerLog(o *offer, c *checkpoint.Snapshot, kept []snapshotFile) er
 	m.Checkpoint, runs = c.Manifest()
 	for _, r := range runs {
 		name := path.Join(l.ckpt().Dir(), r.Name)
-		o.files[ckptPrefix+r.Name] = func(buf []byte, off int64) (int, error) {
+		o.files[layout.CheckpointPrefix+r.Name] = func(buf []byte, off int64) (int, error) {
 			return readFileAt(l.cfg.FS, name, buf, off)
 		}
-		m.Files = append(m.Files, snapshotFile{Name: ckptPrefix + r.Name, Bytes: r.Bytes})
+		m.Files = append(m.Files, snapshotFile{Name: layout.CheckpointPrefix + r.Name, Bytes: r.Bytes})
 	}
 	segments, err := l.offerSegments(o, c.Index)
 	if err != nil {
@@ -184,12 +185,12 @@ func (l *Log) offerSegments(o *offer, last uint64) (files []snapshotFile, err er
 			return nil, err
 		}
 		o.release = append(o.release, pinned.Release)
-		o.files[logPrefix+s.Name] = pinned.ReadAt
+		o.files[layout.LogPrefix+s.Name] = pinned.ReadAt
 		bytes := s.Bytes
 		if s.Sequence == end {
 			bytes = at
 		}
-		files = append(files, snapshotFile{Name: logPrefix + s.Name, Bytes: bytes})
+		files = append(files, snapshotFile{Name: layout.LogPrefix + s.Name, Bytes: bytes})
 	}
 	return files, nil
 }

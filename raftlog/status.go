@@ -89,6 +89,24 @@ func (l *Log) Last() Index { return Index(l.seg().Last()) }
 
 // LogTime returns the log time in ms for a command proposed now. It is never below that of an applied entry.
 func (l *Log) LogTime() int64 {
-	now, _ := l.host.clock.read()
+	now, _ := l.host.clock.Read()
 	return now
+}
+
+// TermStart is the first retained entry of a term.
+type TermStart struct {
+	Term  Term
+	First Index
+}
+
+// Terms lists the terms of the applied entries that are in segments, oldest first.
+func (l *Log) Terms() ([]TermStart, error) {
+	var terms []TermStart
+	err := l.seg().EachTerm(l.applied.Load(), func(term, first uint64) {
+		terms = append(terms, TermStart{Term(term), Index(first)})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return terms, nil
 }

@@ -7,13 +7,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/duolog/duolog/internal/memory"
+	"github.com/duolog/duolog/raftlog/internal/entry"
 	"github.com/duolog/duolog/raftlog/internal/segment"
-)
-
-// Entry types in frames.
-const (
-	frameNormal     = 1
-	frameConfChange = 2 // a raftpb.ConfChangeV2
 )
 
 // storage is the raft library's view of the segments. It is used on the host goroutine only.
@@ -76,10 +71,10 @@ func (s *storage) pendingEntries(lo, hi, maxSize uint64) (out []*raftpb.Entry) {
 // applied, the data is only its body, as everywhere while it is in host.pending. For all others it is the whole
 // payload.
 //
-// A pending entry holds its memory until it is applied; the memory of other entries is tracked in raftBuffers.
+// A pending entry holds its memory until it is applied; the memory of other entries is tracked in host.buffers.
 func (s *storage) entry(e *segment.Entry) *raftpb.Entry {
 	out := &raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: raftpb.EntryNormal.Enum()}
-	if e.Type == frameConfChange {
+	if e.Type == entry.TypeConfChange {
 		out.Type = raftpb.EntryConfChangeV2.Enum()
 	}
 	p, pending := s.l.host.pending[entryKey{e.Index, e.Term}]
@@ -88,7 +83,7 @@ func (s *storage) entry(e *segment.Entry) *raftpb.Entry {
 		out.Data = p.data()
 	case len(e.Payload) == 1:
 		out.Data = e.Payload[0]
-		s.l.host.buffers.add(out.Data, e.CRC, e.Memory)
+		s.l.host.buffers.Add(out.Data, e.CRC, e.Memory)
 		return out
 	case len(e.Payload) > 1:
 		joined := new(memory.Block)
@@ -96,7 +91,7 @@ func (s *storage) entry(e *segment.Entry) *raftpb.Entry {
 		for _, part := range e.Payload {
 			out.Data = append(out.Data, part...)
 		}
-		s.l.host.buffers.add(out.Data, e.CRC, joined)
+		s.l.host.buffers.Add(out.Data, e.CRC, joined)
 	}
 	e.Memory.Release()
 	return out

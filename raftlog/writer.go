@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/duolog/duolog/internal/notify"
+	"github.com/duolog/duolog/raftlog/internal/entry"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
@@ -259,7 +260,7 @@ func (w *writer) write(work *appendWork) error {
 // changesMembers reports whether the work contains a membership change. Such work is synced in every flush mode: a
 // single voter that lost the change that added peers would continue alone, in conflict with them.
 func (w *appendWork) changesMembers() bool {
-	return slices.ContainsFunc(w.entries, func(e segment.Entry) bool { return e.Type == frameConfChange })
+	return slices.ContainsFunc(w.entries, func(e segment.Entry) bool { return e.Type == entry.TypeConfChange })
 }
 
 // clampCommit returns the hard state that may precede entries on disk. If the write were torn after the hard state, a

@@ -11,6 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/internal/entry"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
@@ -19,7 +20,7 @@ import (
 func TestTornAppendCommitsNothingSuperseded(t *testing.T) {
 	const old, fresh = 3, 4 // terms
 	entry := func(i, term uint64) segment.Entry {
-		return segment.Entry{Index: i, Term: term, Type: frameNormal, Payload: [][]byte{make([]byte, 40)}}
+		return segment.Entry{Index: i, Term: term, Type: entry.TypeNormal, Payload: [][]byte{make([]byte, 40)}}
 	}
 	options := func(fs vfs.FS) segment.Options {
 		return segment.Options{

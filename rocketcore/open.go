@@ -17,6 +17,7 @@ import (
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/raftlog/recovery"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/internal/keyindex"
 	"github.com/duolog/duolog/rocketcore/internal/reclaim"
@@ -55,8 +56,8 @@ type Config struct {
 	Metrics *metrics.Registry // may be nil
 	// LogMetrics receives the log's metrics: a view of the same registry with a label for the shard. It may be nil.
 	LogMetrics     *metrics.Registry
-	Opening        *raftlog.Opening // reports the progress of Open; may be nil
-	Logger         *slog.Logger     // may be nil
+	Opening        *recovery.Tracker // reports the progress of Open; may be nil
+	Logger         *slog.Logger      // may be nil
 	InjectedFaults InjectedFaults
 }
 

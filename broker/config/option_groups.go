@@ -185,7 +185,7 @@ type ScrubOptions struct {
 	Disabled       bool
 	Interval       time.Duration // from the start of one pass to the start of the next. Default 24 hours
 	BytesPerSecond int64         // for all logs of the node together. Default 8 MiB/s
-	// InjectedNoRepair is used only by test/sim; see raftlog.Integrity.
+	// InjectedNoRepair is used only by test/sim; see integrity.Tracker.
 	InjectedNoRepair bool
 }
 

@@ -44,7 +44,7 @@ func DescribeRecord(key, value []byte) (Description, error) {
 // InspectIndex shows every row of the index files in a shard's directory. The shard should be stopped. Corruption is
 // reported in the output; an error means that the directory cannot be read.
 func InspectIndex(fs vfs.FS, dir string, show func(Description) error) error {
-	id, err := raftlog.Identify(fs, dir)
+	id, err := raftlog.ReadIdentity(fs, dir)
 	if err != nil {
 		return err
 	}

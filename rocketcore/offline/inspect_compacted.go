@@ -31,7 +31,7 @@ func InspectCompacted(fs vfs.FS, dir string, records bool, show func(Description
 }
 
 func eachCompacted(fs vfs.FS, dir string, visit func(name string, uid raftlog.UID) error) error {
-	id, err := raftlog.Identify(fs, dir)
+	id, err := raftlog.ReadIdentity(fs, dir)
 	if err != nil {
 		return err
 	}

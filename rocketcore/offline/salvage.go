@@ -38,7 +38,7 @@ type SalvageReport struct {
 // Salvage stages the offline repair of a shard; see raftlog.Salvage. Corrupt batches become placeholders, and corrupt
 // index files are removed, to be rebuilt at the next start.
 func Salvage(fs *vfs.Staged, dir string, o raftlog.SalvageOptions) (SalvageReport, error) {
-	id, err := raftlog.Identify(fs, dir)
+	id, err := raftlog.ReadIdentity(fs, dir)
 	if err != nil {
 		return SalvageReport{}, err
 	}

@@ -30,7 +30,7 @@ func VerifyIndex(fs vfs.FS, dir string) (IndexReport, error) {
 	v := indexVerifier{
 		fs: fs, dir: path.Join(dir, "index"), keys: map[uint64]message.Queue{}, ends: map[uint64]index.Run{},
 	}
-	id, err := raftlog.Identify(fs, dir)
+	id, err := raftlog.ReadIdentity(fs, dir)
 	if err != nil {
 		return v.report, err
 	}

@@ -1,4 +1,4 @@
-package raftlog
+package segment
 
 import (
 	"strings"
@@ -9,9 +9,9 @@ import (
 // bootIDFile holds the Linux boot id, which changes at every boot.
 const bootIDFile = "/proc/sys/kernel/random/boot_id"
 
-// hostBootID returns the boot id if the log is on a real disk and the system has one. Otherwise it returns "", and
+// HostBootID returns the boot id if the log is on a real disk and the system has one. Otherwise it returns "", and
 // every restart is conservatively treated as a machine crash.
-func hostBootID(fs vfs.FS) string {
+func HostBootID(fs vfs.FS) string {
 	if _, real := fs.(vfs.Disk); !real {
 		return ""
 	}

@@ -1,4 +1,5 @@
-package raftlog
+// Package clock provides log time: the timestamps that a leader assigns to entries.
+package clock
 
 import (
 	"slices"
@@ -6,14 +7,14 @@ import (
 	"time"
 )
 
-// clock provides a leader's log time, which never decreases, stays close to the wall clock, and tolerates one wrong
+// Clock provides a leader's log time, which never decreases, stays close to the wall clock, and tolerates one wrong
 // clock.
 //
 // It advances with the monotonic clock. While it differs from the wall clock by less than maxStep, it slews towards it
 // at up to a tenth of real time. A larger difference is a step. Backward steps are slewed too (log time runs slow until
 // the wall clock catches up); forward steps are followed only as far as a majority of clocks agrees. A single voter is
 // its own majority.
-type clock struct {
+type Clock struct {
 	self    uint64 // this replica
 	wall    func() time.Time
 	maxStep time.Duration
@@ -40,23 +41,24 @@ type peerClock struct {
 // A reading is as old as its message, so messages that waited in a buffer while either process was paused make the
 // peer's clock look slow. They arrive in one burst and current ones follow, whereas real skew shows in every message.
 const (
-	// skewConfirmAfter is how long a peer's readings must be behind before the alarm is raised.
-	skewConfirmAfter = 5 * time.Second
+	// SkewConfirmAfter is how long a peer's readings must be behind before the alarm is raised.
+	SkewConfirmAfter = 5 * time.Second
 	// maxReadingGap is the longest gap within a series of readings.
 	maxReadingGap = 2 * time.Second
 )
 
-// confirmsSkew reports whether the peer's clock has been behind for skewConfirmAfter, and still is.
+// confirmsSkew reports whether the peer's clock has been behind for SkewConfirmAfter, and still is.
 func (p peerClock) confirmsSkew() bool {
-	return !p.behind.IsZero() && p.heard.Sub(p.behind) >= skewConfirmAfter && time.Since(p.heard) <= maxReadingGap
+	return !p.behind.IsZero() && p.heard.Sub(p.behind) >= SkewConfirmAfter && time.Since(p.heard) <= maxReadingGap
 }
 
-func newClock(self uint64, wall func() time.Time, maxStep time.Duration, last int64) *clock {
-	return &clock{self: self, wall: wall, maxStep: maxStep, last: last, logged: last, peers: map[uint64]peerClock{}}
+// New returns the clock of replica self, which reads the wall clock with wall. last is the time of its newest entry.
+func New(self uint64, wall func() time.Time, maxStep time.Duration, last int64) *Clock {
+	return &Clock{self: self, wall: wall, maxStep: maxStep, last: last, logged: last, peers: map[uint64]peerClock{}}
 }
 
-// observe records a reading of a peer's clock, if the peer is a voter.
-func (c *clock) observe(peer uint64, wallMs int64) {
+// Observe records a reading of a peer's clock, if the peer is a voter.
+func (c *Clock) Observe(peer uint64, wallMs int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !slices.Contains(c.voters, peer) {
@@ -72,8 +74,8 @@ func (c *clock) observe(peer uint64, wallMs int64) {
 	c.peers[peer] = p
 }
 
-// setVoters sets the replicas whose clocks count.
-func (c *clock) setVoters(voters []uint64) {
+// SetVoters sets the replicas whose clocks count.
+func (c *Clock) SetVoters(voters []uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.voters = slices.Clone(voters)
@@ -84,9 +86,9 @@ func (c *clock) setVoters(voters []uint64) {
 	}
 }
 
-// floor records that the log holds an entry with time ms, so that later times are not lower. It returns the highest
+// Floor records that the log holds an entry with time ms, so that later times are not lower. It returns the highest
 // such time so far.
-func (c *clock) floor(ms int64) int64 {
+func (c *Clock) Floor(ms int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.logged = max(c.logged, ms)
@@ -94,8 +96,8 @@ func (c *clock) floor(ms int64) int64 {
 	return c.logged
 }
 
-// read returns the time for the next entry in ms, and the clock alarm, if any.
-func (c *clock) read() (int64, string) {
+// Read returns the time for the next entry in ms, and the clock alarm, if any.
+func (c *Clock) Read() (int64, string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wall := c.wall()
@@ -125,7 +127,7 @@ func (c *clock) read() (int64, string) {
 // more than maxStep ahead of that. Voters without a reading count as not having reached it. known is false until a
 // majority has been read, and on a non-voter. The majority's time is used immediately; the alarm waits for
 // confirmation.
-func (c *clock) trustedTime(wall time.Time) (t time.Time, known bool) {
+func (c *Clock) trustedTime(wall time.Time) (t time.Time, known bool) {
 	c.alarm = ""
 	offsets, confirmed := []time.Duration{0}, false
 	for _, id := range c.voters {

@@ -1,4 +1,4 @@
-package raftlog
+package clock
 
 import (
 	"testing"
@@ -12,12 +12,12 @@ func TestClockFollowsTheMajority(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var skew time.Duration
 		wall := func() time.Time { return time.Now().Add(skew) }
-		c := newClock(1, wall, 5*time.Second, 0)
-		c.setVoters([]uint64{1, 2, 3})
-		start, _ := c.read()
+		c := New(1, wall, 5*time.Second, 0)
+		c.SetVoters([]uint64{1, 2, 3})
+		start, _ := c.Read()
 		at := func(want time.Duration, wantAlarm bool) {
 			t.Helper()
-			got, alarm := c.read()
+			got, alarm := c.Read()
 			if d := time.Duration(got-start)*time.Millisecond - want; d < -2*time.Millisecond ||
 				d > 2*time.Millisecond {
 				t.Fatalf("time is %v after the start, want %v", time.Duration(got-start)*time.Millisecond, want)
@@ -28,7 +28,7 @@ func TestClockFollowsTheMajority(t *testing.T) {
 		}
 		peersAgreeWithRealTime := func() {
 			for _, id := range []uint64{2, 3} {
-				c.observe(id, time.Now().UnixMilli())
+				c.Observe(id, time.Now().UnixMilli())
 			}
 		}
 		begin := time.Now()
@@ -40,7 +40,7 @@ func TestClockFollowsTheMajority(t *testing.T) {
 		peersAgreeWithRealTime()
 		time.Sleep(time.Second)
 		at(time.Since(begin), false)
-		for range skewConfirmAfter / time.Second {
+		for range SkewConfirmAfter / time.Second {
 			peersAgreeWithRealTime()
 			time.Sleep(time.Second)
 		}
@@ -64,10 +64,10 @@ func TestClockFollowsTheMajority(t *testing.T) {
 func TestClockNeverDecreases(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var skew time.Duration
-		c := newClock(1, func() time.Time { return time.Now().Add(skew) }, 5*time.Second, 0)
-		c.setVoters([]uint64{1})
-		c.floor(time.Now().Add(time.Minute).UnixMilli())
-		first, _ := c.read()
+		c := New(1, func() time.Time { return time.Now().Add(skew) }, 5*time.Second, 0)
+		c.SetVoters([]uint64{1})
+		c.Floor(time.Now().Add(time.Minute).UnixMilli())
+		first, _ := c.Read()
 		if want := time.Now().Add(time.Minute).UnixMilli(); first != want {
 			t.Fatalf("time %d is below the log's %d", first, want)
 		}
@@ -76,7 +76,7 @@ func TestClockNeverDecreases(t *testing.T) {
 			skew = s
 			for range 20 {
 				time.Sleep(100 * time.Millisecond)
-				now, _ := c.read()
+				now, _ := c.Read()
 				if now < last {
 					t.Fatalf("time fell from %d to %d", last, now)
 				}
@@ -90,14 +90,14 @@ func TestClockNeverDecreases(t *testing.T) {
 // the restart. Delays and expirations must not stall for a year.
 func TestTimeAdvancesAfterClockCorrection(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newClock(1, time.Now, 5*time.Second, time.Now().AddDate(1, 0, 0).UnixMilli())
-		c.setVoters([]uint64{1})
-		first, _ := c.read()
+		c := New(1, time.Now, 5*time.Second, time.Now().AddDate(1, 0, 0).UnixMilli())
+		c.SetVoters([]uint64{1})
+		first, _ := c.Read()
 		for range 10 {
 			time.Sleep(time.Hour)
-			c.read()
+			c.Read()
 		}
-		last, _ := c.read()
+		last, _ := c.Read()
 		if got := time.Duration(last-first) * time.Millisecond; got < 9*time.Hour-time.Second || got > 10*time.Hour {
 			t.Errorf("in ten hours the log's time went on by %v", got)
 		}
@@ -107,12 +107,12 @@ func TestTimeAdvancesAfterClockCorrection(t *testing.T) {
 func TestLoneVoterTakesItsOwnWallClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var skew time.Duration
-		c := newClock(1, func() time.Time { return time.Now().Add(skew) }, 5*time.Second, 0)
-		c.setVoters([]uint64{1})
-		c.read()
+		c := New(1, func() time.Time { return time.Now().Add(skew) }, 5*time.Second, 0)
+		c.SetVoters([]uint64{1})
+		c.Read()
 		skew = time.Hour
 		time.Sleep(time.Second)
-		if got, alarm := c.read(); got != time.Now().Add(time.Hour).UnixMilli() || alarm != "" {
+		if got, alarm := c.Read(); got != time.Now().Add(time.Hour).UnixMilli() || alarm != "" {
 			t.Fatalf("time %d, alarm %q", got, alarm)
 		}
 	})
@@ -123,14 +123,14 @@ func TestLoneVoterTakesItsOwnWallClock(t *testing.T) {
 func TestClockStepDetectedBeforeNextReading(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var skew time.Duration
-		c := newClock(1, func() time.Time { return time.Now().Add(skew) }, 5*time.Second, 0)
-		c.setVoters([]uint64{1, 2, 3})
-		c.observe(2, time.Now().UnixMilli())
-		c.observe(3, time.Now().UnixMilli())
-		c.read()
+		c := New(1, func() time.Time { return time.Now().Add(skew) }, 5*time.Second, 0)
+		c.SetVoters([]uint64{1, 2, 3})
+		c.Observe(2, time.Now().UnixMilli())
+		c.Observe(3, time.Now().UnixMilli())
+		c.Read()
 		time.Sleep(100 * time.Millisecond)
 		skew = time.Hour
-		if got, _ := c.read(); time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
+		if got, _ := c.Read(); time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
 			t.Fatalf("time %v ahead", time.Until(time.UnixMilli(got)))
 		}
 	})
@@ -154,18 +154,18 @@ func TestWrongClocksOfAMinority(t *testing.T) {
 		{voters: []uint64{1, 2, 3, 4, 5}, ahead: []uint64{2, 3}, right: []uint64{4, 5}, believed: true},
 	} {
 		bubble.Test(t, func(t *testing.T) {
-			clock := newClock(1, func() time.Time { return time.Now().Add(time.Minute) }, 5*time.Second, 0)
-			clock.setVoters(c.voters)
-			for range skewConfirmAfter/time.Second + 1 {
+			clock := New(1, func() time.Time { return time.Now().Add(time.Minute) }, 5*time.Second, 0)
+			clock.SetVoters(c.voters)
+			for range SkewConfirmAfter/time.Second + 1 {
 				time.Sleep(time.Second)
 				for _, id := range c.ahead {
-					clock.observe(id, time.Now().Add(time.Minute).UnixMilli())
+					clock.Observe(id, time.Now().Add(time.Minute).UnixMilli())
 				}
 				for _, id := range c.right {
-					clock.observe(id, time.Now().UnixMilli())
+					clock.Observe(id, time.Now().UnixMilli())
 				}
 			}
-			got, alarm := clock.read()
+			got, alarm := clock.Read()
 			if believed := time.Until(time.UnixMilli(got)) > time.Second; believed != c.believed ||
 				believed == (alarm != "") {
 				t.Errorf("%+v: the time is %v ahead, alarm %q", c, time.Until(time.UnixMilli(got)), alarm)
@@ -178,12 +178,12 @@ func TestWrongClocksOfAMinority(t *testing.T) {
 // later times.
 func TestStartWithAWrongClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newClock(1, func() time.Time { return time.Now().Add(time.Hour) }, 5*time.Second, 0)
-		c.setVoters([]uint64{1, 2, 3})
-		c.read()
+		c := New(1, func() time.Time { return time.Now().Add(time.Hour) }, 5*time.Second, 0)
+		c.SetVoters([]uint64{1, 2, 3})
+		c.Read()
 		time.Sleep(time.Second)
-		c.observe(2, time.Now().UnixMilli())
-		if got, _ := c.read(); time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
+		c.Observe(2, time.Now().UnixMilli())
+		if got, _ := c.Read(); time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
 			t.Fatalf("time %v ahead", time.Until(time.UnixMilli(got)))
 		}
 	})
@@ -192,17 +192,17 @@ func TestStartWithAWrongClock(t *testing.T) {
 // TestNonVoterClock checks that a time read as a non-voter does not become the floor of the times issued as leader.
 func TestNonVoterClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newClock(9, func() time.Time { return time.Now().Add(time.Hour) }, 5*time.Second, 0)
+		c := New(9, func() time.Time { return time.Now().Add(time.Hour) }, 5*time.Second, 0)
 		for _, members := range [][]uint64{nil, {1, 2, 3}, {1, 2, 3, 9}} {
-			c.read()
-			c.setVoters(members)
+			c.Read()
+			c.SetVoters(members)
 			for _, id := range members[:max(0, len(members)-1)] {
-				c.observe(id, time.Now().UnixMilli())
+				c.Observe(id, time.Now().UnixMilli())
 			}
-			c.read()
+			c.Read()
 			time.Sleep(time.Second)
 		}
-		if got, _ := c.read(); time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
+		if got, _ := c.Read(); time.Until(time.UnixMilli(got)) > 10*time.Millisecond {
 			t.Fatalf("time %v ahead", time.Until(time.UnixMilli(got)))
 		}
 	})
@@ -235,16 +235,16 @@ func TestPauseRaisesNoClockAlarm(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				var skew time.Duration
 				wall := func() time.Time { return time.Now().Add(skew) }
-				c := newClock(1, wall, 5*time.Second, 0)
-				c.setVoters([]uint64{1, 2, 3, 4, 5})
+				c := New(1, wall, 5*time.Second, 0)
+				c.SetVoters([]uint64{1, 2, 3, 4, 5})
 				for peer := uint64(2); peer <= 5; peer++ {
-					c.observe(peer, wall().UnixMilli())
+					c.Observe(peer, wall().UnixMilli())
 				}
 				deliver := func(sent time.Time, peers ...uint64) {
 					for _, peer := range peers {
-						c.observe(peer, sent.UnixMilli())
+						c.Observe(peer, sent.UnixMilli())
 					}
-					if _, alarm := c.read(); alarm != "" {
+					if _, alarm := c.Read(); alarm != "" {
 						t.Fatal(alarm)
 					}
 				}
@@ -252,7 +252,7 @@ func TestPauseRaisesNoClockAlarm(t *testing.T) {
 					pauseOnce(&skew, func(sent time.Time) { deliver(sent, 2, 3, 4, 5) })
 				}
 				// A follower hears only from its leader, so the other readings stay stale.
-				for range 2 * skewConfirmAfter / heartbeat {
+				for range 2 * SkewConfirmAfter / heartbeat {
 					time.Sleep(heartbeat)
 					deliver(wall(), 2)
 				}

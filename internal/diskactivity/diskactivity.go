@@ -1,4 +1,5 @@
-package raftlog
+// Package diskactivity times the writes and syncs on a disk, so that a node can detect a slow or blocked one.
+package diskactivity
 
 import (
 	"slices"
@@ -6,8 +7,8 @@ import (
 	"time"
 )
 
-// DiskActivity times the writes and syncs on one disk, whose logs share it. The zero value is ready for use.
-type DiskActivity struct {
+// Tracker times the writes and syncs on one disk, whose logs share it. The zero value is ready for use.
+type Tracker struct {
 	mu       sync.Mutex  // guards the fields below; never held during an operation
 	running  []time.Time // start times of the operations in progress, oldest first
 	syncs    int
@@ -15,7 +16,7 @@ type DiskActivity struct {
 }
 
 // Track runs a file operation, and counts it as in progress meanwhile.
-func (a *DiskActivity) Track(operation func() error) error {
+func (a *Tracker) Track(operation func() error) error {
 	a.mu.Lock()
 	start := time.Now()
 	a.running = append(a.running, start)
@@ -29,7 +30,7 @@ func (a *DiskActivity) Track(operation func() error) error {
 }
 
 // Sync is Track for a sync, whose duration it also records.
-func (a *DiskActivity) Sync(sync func() error) error {
+func (a *Tracker) Sync(sync func() error) error {
 	start := time.Now()
 	if err := a.Track(sync); err != nil {
 		return err
@@ -42,7 +43,7 @@ func (a *DiskActivity) Sync(sync func() error) error {
 }
 
 // Blocked returns the age of the oldest operation in progress, or 0.
-func (a *DiskActivity) Blocked() time.Duration {
+func (a *Tracker) Blocked() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.running) == 0 {
@@ -52,7 +53,7 @@ func (a *DiskActivity) Blocked() time.Duration {
 }
 
 // TakeSyncTime returns the mean duration of the syncs since the previous call, and false if there were none.
-func (a *DiskActivity) TakeSyncTime() (time.Duration, bool) {
+func (a *Tracker) TakeSyncTime() (time.Duration, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.syncs == 0 {
