@@ -6,6 +6,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 )
 
 // ReadImage returns the metadata of a stopped node, for offline tools. It includes entries that may not be committed.
@@ -14,7 +15,7 @@ func ReadImage(fs vfs.FS, dir string) (*image.Image, error) {
 	if err := m.Restore(saved); err != nil {
 		return nil, err
 	}
-	err := raftlog.Inspect(fs, dir, raftlog.Inspector{Frame: func(f raftlog.InspectedFrame) error {
+	err := logoffline.Inspect(fs, dir, logoffline.Inspector{Frame: func(f logoffline.InspectedFrame) error {
 		for i := 0; i < len(f.Commands) && raftlog.Index(f.Index) > saved.Index(); i++ {
 			c := f.Commands[i]
 			c.Body = bytes.Clone(c.Body) // the frame's memory is reused

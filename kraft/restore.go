@@ -11,6 +11,7 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 )
 
 // Marker files of a backup and of a restored data directory.
@@ -170,12 +171,12 @@ func (r *Restoration) Image() *image.Image { return r.img }
 type savedImage struct {
 	fs  vfs.FS
 	dir string
-	at  raftlog.CheckpointInfo
+	at  logoffline.CheckpointInfo
 }
 
 func (s *savedImage) Index() raftlog.Index { return s.at.Index }
 
 func (s *savedImage) Records(yield func(key, value []byte) error) (err error) {
-	s.at, err = raftlog.ReadCheckpoint(s.fs, s.dir, yield)
+	s.at, err = logoffline.ReadCheckpoint(s.fs, s.dir, yield)
 	return err
 }

@@ -23,8 +23,8 @@ import (
 )
 
 // For each log, a backup holds the same data as a snapshot for a new replica: a checkpoint, and the log up to the
-// checkpoint's entry. It has the layout of a replica directory, so Verify can read it. Restore turns it into the only
-// replica of a log that continues from there.
+// checkpoint's entry. It has the layout of a replica directory, so offline.Verify can read it. Restore turns it into
+// the only replica of a log that continues from there.
 
 // maxCopies is the number of copies that can be open at once. A further copy evicts the least recently used one.
 const maxCopies = 4

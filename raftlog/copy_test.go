@@ -10,6 +10,7 @@ import (
 
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/offline"
 )
 
 // fetch downloads a copy's files into the directory of a new replica while the log keeps running.
@@ -51,7 +52,7 @@ func TestCopy(t *testing.T) {
 	if _, err := l.ReadCopy(c.ID, c.Files[len(c.Files)-1].Name, 0, make([]byte, 1)); !errors.Is(err, ErrCopyExpired) {
 		t.Errorf("reading a released copy returned %v", err)
 	}
-	if r, err := Verify(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Last != c.Index {
+	if r, err := offline.Verify(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Last != c.Index {
 		t.Fatalf("the copy is %+v: %v", r, err)
 	}
 

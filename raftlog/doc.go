@@ -39,6 +39,8 @@
 // transport is a RepairTransport. The owner reopens the log when ReplacementReady says so, and calls Repair when Open
 // or the log fails with an error for which integrity.IsCorrupt holds.
 //
+// Package offline inspects, verifies and salvages the directory of a stopped replica.
+//
 // # Non-goals
 //
 // The package knows nothing about records, topics or clients, and opens no sockets (Transport does). At startup it

@@ -13,6 +13,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/offline"
 )
 
 // createMachineFile creates a state machine file that reflects the entries applied so far.
@@ -96,10 +97,10 @@ func TestMachineFilesInCopies(t *testing.T) {
 	if _, err := l.cfg.FS.Size(l.Files().Path(name)); !errors.Is(err, vfs.ErrNotExist) {
 		t.Errorf("the file remains after its last copy finished: %v", err)
 	}
-	if r, err := Verify(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Files != 1 || r.FileBytes == 0 {
+	if r, err := offline.Verify(fs, "shard"); err != nil || len(r.Problems) > 0 || r.Files != 1 || r.FileBytes == 0 {
 		t.Fatalf("the copy is %+v: %v", r, err)
 	}
-	files, err := MachineFiles(fs, "shard")
+	files, err := offline.MachineFiles(fs, "shard")
 	if err != nil || len(files) != 1 {
 		t.Fatalf("%q, %v", files, err)
 	}
@@ -108,7 +109,7 @@ func TestMachineFilesInCopies(t *testing.T) {
 	whole, err := vfs.ReadFile(fs, files[0], 1000)
 	must.OK(t, err)
 	flipByte(t, fs, files[0], 3)
-	if r, err := Verify(fs, "shard"); err != nil || len(r.Problems) != 1 {
+	if r, err := offline.Verify(fs, "shard"); err != nil || len(r.Problems) != 1 {
 		t.Errorf("a corrupt file: %+v, %v", r, err)
 	}
 	if err := Restore(config, 1); !errors.Is(err, sealed.ErrCorrupt) {
@@ -184,7 +185,23 @@ func TestMachineFilesChangeWhileOffered(t *testing.T) {
 	defer l.ReleaseCopy(c.ID)
 	copied := vfs.NewMemory()
 	fetch(t, l, c, copied)
-	if files, err := MachineFiles(copied, "shard"); err != nil || len(files) != 1 || path.Base(files[0]) != newest {
+	files, err := offline.MachineFiles(copied, "shard")
+	if err != nil || len(files) != 1 || path.Base(files[0]) != newest {
 		t.Errorf("the copy has %q, want %s; %v", files, newest, err)
+	}
+}
+
+func flipByte(t *testing.T, fs vfs.FS, name string, at int64) {
+	t.Helper()
+	f, err := fs.OpenReadWrite(name)
+	must.OK(t, err)
+	defer f.Close()
+	b := make([]byte, 1)
+	if _, err := f.ReadAt(b, at); err != nil {
+		t.Fatal(err)
+	}
+	b[0] ^= 1
+	if _, err := f.WriteAt(b, at); err != nil {
+		t.Fatal(err)
 	}
 }

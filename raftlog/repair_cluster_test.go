@@ -19,6 +19,7 @@ import (
 	"github.com/duolog/duolog/raftlog/internal/entry"
 	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/segment"
+	"github.com/duolog/duolog/raftlog/offline"
 )
 
 // repairCluster runs replicas on virtual time, and reopens and repairs them as a broker does.
@@ -234,7 +235,7 @@ func (c *repairCluster) awaitHealthy(ids ...ReplicaID) {
 					c.t.Fatalf("replica %d has lost record %d", id, i)
 				}
 			}
-			report, err := Verify(n.disk.Copy(vfs.ProcessCrash), repairDir)
+			report, err := offline.Verify(n.disk.Copy(vfs.ProcessCrash), repairDir)
 			return err == nil && len(report.Problems) == 0
 		})
 	}

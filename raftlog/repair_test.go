@@ -11,6 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/layout"
+	"github.com/duolog/duolog/raftlog/offline"
 )
 
 // Each corruption hits a replica at a position that depends on its id.
@@ -124,7 +125,7 @@ func TestRepairKeepsVoteAndNewerEntries(t *testing.T) {
 		cfg := n.config(nil)
 		_, cause := Open(cfg)
 		must.OK(c.t, Repair(c.t.Context(), cfg, cause))
-		report := get(Verify(n.disk, repairDir))
+		report := get(offline.Verify(n.disk, repairDir))
 		if report.Last != last || uint64(report.Term) != hard.Term || uint64(report.Vote) != hard.Vote {
 			c.t.Errorf("last entry %d, term %d, vote %d; want %d and %+v", report.Last, report.Term, report.Vote, last,
 				hard)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/internal/compacted"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/offline"
@@ -64,7 +65,7 @@ func TestInspectCompacted(t *testing.T) {
 	if err != nil || !strings.Contains(shown, `"value 4"`) || strings.Count(shown, "{stored ") != 5 {
 		t.Errorf("%v, shown is:\n%s", err, shown)
 	}
-	files, err := raftlog.MachineFiles(fs, "shard")
+	files, err := logoffline.MachineFiles(fs, "shard")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/rocketcore/offline"
@@ -157,7 +158,7 @@ func TestInspectors(t *testing.T) {
 		t.Errorf("%v %v", lines, err)
 	}
 	clear(lines)
-	_, err := raftlog.InspectCheckpoint(fs, "shard", func(key, value []byte) error {
+	_, err := logoffline.InspectCheckpoint(fs, "shard", func(key, value []byte) error {
 		d, err := offline.DescribeRecord(key, value)
 		lines[d.Name]++
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/rocketcore/offline"
 )
@@ -385,7 +386,7 @@ func verifyFiles(t *testing.T, s *Store) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	log, err := raftlog.Verify(s.cfg.FS, s.cfg.Dir)
+	log, err := logoffline.Verify(s.cfg.FS, s.cfg.Dir)
 	indexes, err2 := offline.VerifyIndex(s.cfg.FS, s.cfg.Dir)
 	files, err3 := offline.VerifyCompacted(s.cfg.FS, s.cfg.Dir)
 	if err := errors.Join(slices.Concat([]error{err, err2, err3}, log.Problems, indexes.Problems,

@@ -19,7 +19,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
-	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/rocketcore/offline"
 )
@@ -176,7 +176,7 @@ func readQueues(t *testing.T, s *Store) map[message.Queue][]string {
 
 func runSalvage(fs vfs.FS) (offline.SalvageReport, int, error) {
 	staged := vfs.NewStaged(fs, fs, "staging")
-	report, err := offline.Salvage(staged, "shard", raftlog.SalvageOptions{})
+	report, err := offline.Salvage(staged, "shard", logoffline.SalvageOptions{})
 	if err != nil {
 		return report, 0, err
 	}
@@ -247,7 +247,7 @@ func checkCopy(t *testing.T, s *Store, damage func(files) files) error {
 		all = damage(all)
 	}
 	all.writeTo(t, fs)
-	checker, err := raftlog.NewCopyChecker(fs, "shard", c)
+	checker, err := logoffline.NewCopyChecker(fs, "shard", c)
 	must.OK(t, err)
 	checker.MachineFile = offline.VerifyCompactedFile
 	for _, f := range c.Files {
@@ -416,11 +416,11 @@ func TestSalvageWithoutCheckpoint(t *testing.T) {
 			fs = vfs.NewMemory()
 			all.with(segment, zeroBlock).writeTo(t, fs)
 			must.OK(t, fs.Remove("shard/index/0000000000000002.sidecar"))
-			if _, _, err := runSalvage(fs); !errors.Is(err, raftlog.ErrUnknownEffect) {
+			if _, _, err := runSalvage(fs); !errors.Is(err, logoffline.ErrUnknownEffect) {
 				t.Fatalf("%s without an index: %v", segment, err)
 			}
 			staged := vfs.NewStaged(fs, fs, "staging")
-			report, err = offline.Salvage(staged, "shard", raftlog.SalvageOptions{Truncate: true})
+			report, err = offline.Salvage(staged, "shard", logoffline.SalvageOptions{Truncate: true})
 			must.OK(t, errors.Join(err, staged.Commit()))
 			shard.check(t, fs, report.Lost)
 		}
@@ -488,7 +488,7 @@ func TestSalvageSurvivesCrashes(t *testing.T) {
 			fs := vfs.NewFault(uint64(step))
 			damaged.writeTo(t, fs)
 			staged := vfs.NewStaged(fs, fs, "staging")
-			report, err := offline.Salvage(staged, "shard", raftlog.SalvageOptions{})
+			report, err := offline.Salvage(staged, "shard", logoffline.SalvageOptions{})
 			must.OK(t, err)
 			lost = report.Lost
 			if step >= 0 {
@@ -564,8 +564,8 @@ func TestSalvageRejectsReplicaWithPeers(t *testing.T) {
 			name, at := all.find(t, c.value)
 			all.with(name, func(b []byte) { b[at]++ }).writeTo(t, fs)
 			staged := vfs.NewStaged(fs, fs, "staging")
-			_, err := offline.Salvage(staged, "shard", raftlog.SalvageOptions{Diverge: c.diverge})
-			if (err == nil) != c.repaired || !c.diverge && !errors.Is(err, raftlog.ErrReplicated) {
+			_, err := offline.Salvage(staged, "shard", logoffline.SalvageOptions{Diverge: c.diverge})
+			if (err == nil) != c.repaired || !c.diverge && !errors.Is(err, logoffline.ErrReplicated) {
 				t.Errorf("%+v: %v", c, err)
 			}
 		}

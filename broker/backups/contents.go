@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/offline"
 )
 
@@ -118,7 +119,7 @@ func (c *Contents) Verify(ctx context.Context, progress func(bytes int64)) (prob
 }
 
 // openChecker returns the checker of a stored log.
-func openChecker(files logFiles, l *Log) (*raftlog.CopyChecker, error) {
+func openChecker(files logFiles, l *Log) (*logoffline.CopyChecker, error) {
 	c := &raftlog.Copy{Index: l.Index}
 	for _, f := range l.Files {
 		if strings.HasSuffix(f.Name, ".ckpt") {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/offline"
 )
 
@@ -20,13 +21,13 @@ type copier struct {
 	log     *Log
 
 	files   logFiles
-	checker *raftlog.CopyChecker
+	checker *logoffline.CopyChecker
 	reuse   bool // data of earlier backups may be used
 	reused  bool
 }
 
-func newChecker(files logFiles, c *raftlog.Copy) (*raftlog.CopyChecker, error) {
-	checker, err := raftlog.NewCopyChecker(files, files.dir(), c)
+func newChecker(files logFiles, c *raftlog.Copy) (*logoffline.CopyChecker, error) {
+	checker, err := logoffline.NewCopyChecker(files, files.dir(), c)
 	if err == nil {
 		checker.MachineFile = offline.VerifyCompactedFile
 	}
@@ -160,7 +161,7 @@ func (c *copier) handleDamage(ctx context.Context, f *File, damage error) error 
 	c.session.suspect(ctx, c.offered, f.Name)
 	failure := c.failure(f.Name, damage)
 	failure.Corrupt = true
-	if c.repairing && raftlog.IsSegment(f.Name) {
+	if c.repairing && logoffline.IsSegment(f.Name) {
 		repaired, err := c.repair(ctx, f)
 		if repaired {
 			c.failed(failure)
@@ -177,7 +178,7 @@ func (c *copier) handleDamage(ctx context.Context, f *File, damage error) error 
 // repair rebuilds a corrupt segment with entries from the other replicas. It is the last resort, for a log whose
 // replicas are all corrupt at different positions and do not repair themselves, as in builds before 0.1.0.
 func (c *copier) repair(ctx context.Context, f *File) (repaired bool, err error) {
-	var donors []*raftlog.Donor
+	var donors []*logoffline.Donor
 	for _, node := range c.Nodes {
 		if node.Name == c.session.node {
 			continue
@@ -191,7 +192,7 @@ func (c *copier) repair(ctx context.Context, f *File) (repaired bool, err error)
 		if i < 0 || s.Logs[i].Source == c.offered.Source {
 			continue
 		}
-		donors = append(donors, &raftlog.Donor{
+		donors = append(donors, &logoffline.Donor{
 			Copy: &s.Logs[i].Copy,
 			Fetch: func(f *raftlog.CopiedFile) ([]byte, error) {
 				return readAll(c.reader(ctx, s, &s.Logs[i], f.Name), 0, f.Bytes)

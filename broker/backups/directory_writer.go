@@ -14,7 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/crc32c"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
-	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 )
 
 // directoryWriter writes each attempt to a partial directory, whose files later attempts and runs reuse.
@@ -135,7 +135,7 @@ func (w *directoryWriter) find(l *Log, f *File) (in *priorBackup, found File) {
 		if old == nil || old.Bytes <= found.Bytes || old.Bytes > f.Bytes {
 			continue
 		}
-		if old.Bytes < f.Bytes && !raftlog.IsSegment(f.Name) {
+		if old.Bytes < f.Bytes && !logoffline.IsSegment(f.Name) {
 			continue
 		}
 		if size, err := w.fs.Size(path.Join(prior.dir, l.Log, f.Name)); err == nil && size == old.Bytes {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/internal/compacted"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
@@ -35,7 +36,7 @@ func eachCompacted(fs vfs.FS, dir string, visit func(name string, uid raftlog.UI
 	if err != nil {
 		return err
 	}
-	names, err := raftlog.MachineFiles(fs, dir)
+	names, err := logoffline.MachineFiles(fs, dir)
 	for i := 0; i < len(names) && err == nil; i++ {
 		err = visit(names[i], id.UID)
 	}

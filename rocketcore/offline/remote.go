@@ -7,7 +7,7 @@ import (
 
 	"github.com/duolog/duolog/internal/objectstore"
 	"github.com/duolog/duolog/internal/vfs"
-	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/internal/tiered"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -32,7 +32,7 @@ type RemoteRange struct {
 // ReadRemoteRanges returns the ranges in the newest checkpoint of a stopped shard, or of a copy of a shard.
 func ReadRemoteRanges(fs vfs.FS, dir string) (ranges []RemoteRange, err error) {
 	s := state.New(state.Faults{})
-	if _, err := raftlog.ReadCheckpoint(fs, dir, s.RestoreTiers); err != nil {
+	if _, err := logoffline.ReadCheckpoint(fs, dir, s.RestoreTiers); err != nil {
 		return nil, err
 	}
 	s.Restored()

@@ -11,6 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/sealed"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/internal/compacted"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/internal/state"
@@ -35,9 +36,9 @@ type SalvageReport struct {
 	Notes []string
 }
 
-// Salvage stages the offline repair of a shard; see raftlog.Salvage. Corrupt batches become placeholders, and corrupt
-// index files are removed, to be rebuilt at the next start.
-func Salvage(fs *vfs.Staged, dir string, o raftlog.SalvageOptions) (SalvageReport, error) {
+// Salvage stages the offline repair of a shard; see logoffline.Salvage. Corrupt batches become placeholders, and
+// corrupt index files are removed, to be rebuilt at the next start.
+func Salvage(fs *vfs.Staged, dir string, o logoffline.SalvageOptions) (SalvageReport, error) {
 	id, err := raftlog.ReadIdentity(fs, dir)
 	if err != nil {
 		return SalvageReport{}, err
@@ -46,7 +47,7 @@ func Salvage(fs *vfs.Staged, dir string, o raftlog.SalvageOptions) (SalvageRepor
 		fs: fs, dir: dir, id: id, pieces: map[uint64]*index.Memory{}, removed: map[message.Position]bool{},
 		tallies: map[uint64]*tally{}, hidden: map[message.Position]hiddenLoss{}, dropped: map[message.Queue]int64{},
 	}
-	notes, err := raftlog.Salvage(raftlog.SalvageConfig{FS: fs, Dir: dir, Machine: s, SalvageOptions: o})
+	notes, err := logoffline.Salvage(logoffline.SalvageConfig{FS: fs, Dir: dir, Machine: s, SalvageOptions: o})
 	if err == nil {
 		err = s.dropCorruptIndex()
 	}
@@ -56,7 +57,7 @@ func Salvage(fs *vfs.Staged, dir string, o raftlog.SalvageOptions) (SalvageRepor
 	return SalvageReport{Lost: s.losses(), Notes: notes}, nil
 }
 
-// salvager is the engine's side of raftlog.Salvage.
+// salvager is the engine's side of logoffline.Salvage.
 type salvager struct {
 	fs  *vfs.Staged
 	dir string
@@ -95,11 +96,11 @@ type hiddenLoss struct {
 }
 
 // Restore loads the checkpoint's state and pieces of the index.
-func (s *salvager) Restore(c raftlog.Checkpoint) error {
+func (s *salvager) Restore(last raftlog.Index, records func(yield func(key, value []byte) error) error) error {
 	s.state = state.New(state.Faults{})
-	s.covered = uint64(c.Index())
+	s.covered = uint64(last)
 	s.state.Applied, s.state.Numbers.Known = s.covered, func() bool { return true }
-	err := c.Records(func(key, value []byte) error {
+	err := records(func(key, value []byte) error {
 		known, err := s.state.Restore(key, value)
 		if known {
 			return err
@@ -136,7 +137,7 @@ func (s *salvager) Entry(e *raftlog.Entry) error {
 		s.state.Apply(e, results)
 		s.rejected = s.state.Rejected.Within(at, at)
 		if err := s.checkApplied(e, results); err != nil {
-			return fmt.Errorf("entry %d: %w: %w", at, err, raftlog.ErrUnknownEffect)
+			return fmt.Errorf("entry %d: %w: %w", at, err, logoffline.ErrUnknownEffect)
 		}
 	}
 	for b := range state.Batches(e) {

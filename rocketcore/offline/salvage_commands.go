@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -95,10 +96,10 @@ func (s *salvager) loadRows(sequence uint64) *segmentRows {
 }
 
 // Rebuild reconstructs the commands of a corrupt entry in a segment.
-func (s *salvager) Rebuild(sequence uint64, entry raftlog.Index, segment []byte) (raftlog.RebuiltEntry, bool) {
+func (s *salvager) Rebuild(sequence uint64, entry raftlog.Index, segment []byte) (logoffline.RebuiltEntry, bool) {
 	g := s.rowsOf(sequence)
 	if g == nil || uint64(entry) < g.first || uint64(entry) > g.last {
-		return raftlog.RebuiltEntry{}, uint64(entry) <= s.covered && s.state.Queues.Len() == 0 // no batch is needed
+		return logoffline.RebuiltEntry{}, uint64(entry) <= s.covered && s.state.Queues.Len() == 0 // no batch is needed
 	}
 	stored := func(r *row) []byte { return segment[min(int(r.Offset), len(segment)):min(int(r.end()), len(segment))] }
 	if uint64(entry) > s.covered {
@@ -106,7 +107,7 @@ func (s *salvager) Rebuild(sequence uint64, entry raftlog.Index, segment []byte)
 		s.learnQueues(g, stored)
 		for _, r := range g.entries[uint64(entry)] {
 			if _, known := s.keys[r.queue]; !known {
-				return raftlog.RebuiltEntry{}, false
+				return logoffline.RebuiltEntry{}, false
 			}
 		}
 	}
@@ -114,7 +115,7 @@ func (s *salvager) Rebuild(sequence uint64, entry raftlog.Index, segment []byte)
 }
 
 // RebuildPack reconstructs commands for the rows that no intact command of a pack accounts for.
-func (s *salvager) RebuildPack(p *raftlog.CorruptPack) (entries []raftlog.RebuiltEntry, err error) {
+func (s *salvager) RebuildPack(p *logoffline.CorruptPack) (entries []logoffline.RebuiltEntry, err error) {
 	g := s.rowsOf(p.Sequence)
 	if g != nil && p.Guessed && s.pieces[p.Sequence] == nil {
 		p.First, p.Last = raftlog.Index(g.first), raftlog.Index(g.last)
@@ -133,7 +134,7 @@ func (s *salvager) RebuildPack(p *raftlog.CorruptPack) (entries []raftlog.Rebuil
 	}
 	// find returns the corrupt command that a row belongs to.
 	find := func(r *row) int {
-		return slices.IndexFunc(p.Corrupt, func(c raftlog.CorruptCommand) bool {
+		return slices.IndexFunc(p.Corrupt, func(c logoffline.CorruptCommand) bool {
 			return uint64(c.Index) == r.Index &&
 				(r.Refers || c.Offset <= r.Offset && r.end() <= c.Offset+uint32(len(c.Bytes)))
 		})
@@ -185,7 +186,9 @@ func (s *salvager) kept(r *row) bool {
 }
 
 // rebuild builds commands for rows of one entry. stored returns the bytes at a row's location.
-func (s *salvager) rebuild(g *segmentRows, rows []row, packed bool, stored func(*row) []byte) (e raftlog.RebuiltEntry) {
+func (s *salvager) rebuild(
+	g *segmentRows, rows []row, packed bool, stored func(*row) []byte,
+) (e logoffline.RebuiltEntry) {
 	if len(rows) == 0 {
 		return e
 	}
@@ -196,13 +199,13 @@ func (s *salvager) rebuild(g *segmentRows, rows []row, packed bool, stored func(
 	for next := 0; len(rows) > 0; {
 		if skipped := rows[0].Ordinal - next; skipped > 0 && !packed {
 			skip := &state.Skip{Records: uint32(skipped)}
-			e.Commands = append(e.Commands, raftlog.RebuiltCommand{Encode: fixed(skip)})
+			e.Commands = append(e.Commands, logoffline.RebuiltCommand{Encode: fixed(skip)})
 		}
 		n := 1
 		for n < len(rows) && sameCommand(&rows[n-1], &rows[n]) {
 			n++
 		}
-		c := raftlog.RebuiltCommand{Note: uint32(rows[0].Ordinal)}
+		c := logoffline.RebuiltCommand{Note: uint32(rows[0].Ordinal)}
 		if rows[0].Refers {
 			c.Encode = s.delivery(rows[:n])
 		} else {
@@ -333,7 +336,7 @@ func (s *salvager) replacement(r *row, queue message.Queue, time int64) state.Ap
 }
 
 // Sections lists the batches of an entry. The bytes of each command must be contiguous.
-func (s *salvager) Sections(e *raftlog.Entry) (sections []raftlog.Section) {
+func (s *salvager) Sections(e *raftlog.Entry) (sections []logoffline.Section) {
 	for b := range state.Batches(e) {
 		if b.Append == nil {
 			continue
@@ -341,7 +344,7 @@ func (s *salvager) Sections(e *raftlog.Entry) (sections []raftlog.Section) {
 		batch := b.Append.Batch
 		_, err := state.ReadAppend(bytesOf(e, b))
 		length := uint32(len(batch) - message.CRCFrom)
-		sections = append(sections, raftlog.Section{
+		sections = append(sections, logoffline.Section{
 			Location: raftlog.Location{Offset: b.Location.Offset + b.Location.Length - length, Length: length},
 			CRC:      batch.CRC(),
 			Intact: err == nil && state.Corruption(batch,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -35,7 +36,7 @@ func VerifyIndex(fs vfs.FS, dir string) (IndexReport, error) {
 		return v.report, err
 	}
 	v.uid = id.UID
-	_, err = raftlog.InspectCheckpoint(fs, dir, func(key, value []byte) error {
+	_, err = logoffline.InspectCheckpoint(fs, dir, func(key, value []byte) error {
 		k, q, ok, err := state.ReadQueue(key, value)
 		if ok {
 			v.keys[q.ID] = k
@@ -64,9 +65,9 @@ func VerifyIndex(fs vfs.FS, dir string) (IndexReport, error) {
 			v.problem(index.Inspect(fs, v.dir, v.uid, n, index.Inspector{}))
 		}
 	}
-	err = raftlog.Inspect(fs, dir, raftlog.Inspector{
+	err = logoffline.Inspect(fs, dir, logoffline.Inspector{
 		Pack: v.pack, PackedEntry: v.packedEntry, Segment: v.segment, Frame: v.frame,
-		End: func(string, raftlog.FrameStop) { v.end() },
+		End: func(string, logoffline.FrameStop) { v.end() },
 	})
 	return v.report, err
 }
@@ -120,7 +121,7 @@ func (v *indexVerifier) packedEntry(file string, e *raftlog.Entry) error {
 	return nil
 }
 
-func (v *indexVerifier) segment(_ string, h raftlog.SegmentHeader) { v.begin(h.Sequence) }
+func (v *indexVerifier) segment(_ string, h logoffline.SegmentHeader) { v.begin(h.Sequence) }
 
 func (v *indexVerifier) begin(sequence uint64) {
 	v.sequence, v.left = sequence, map[uint32]indexed{}
@@ -157,7 +158,7 @@ func (v *indexVerifier) begin(sequence uint64) {
 	v.sidecar = err == nil
 }
 
-func (v *indexVerifier) frame(f raftlog.InspectedFrame) error {
+func (v *indexVerifier) frame(f logoffline.InspectedFrame) error {
 	if !v.sidecar {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/duolog/duolog/internal/testing/faults"
 	"github.com/duolog/duolog/internal/vfs"
-	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/offline"
 )
 
@@ -308,7 +308,7 @@ func (r corruptLog) problem() error {
 	if _, err := fs.List(r.dir); err != nil || r.node.retired.Load() {
 		return nil // the replica was moved away
 	}
-	report, err := raftlog.Verify(fs, r.dir)
+	report, err := logoffline.Verify(fs, r.dir)
 	problems := report.Problems
 	if err == nil && len(problems) == 0 && r.dir != "data/metadata" {
 		var index offline.IndexReport

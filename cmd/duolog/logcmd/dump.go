@@ -17,6 +17,7 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/offline"
 )
 
@@ -93,7 +94,7 @@ func (d *dumper) log(name string) error {
 	case d.index:
 		return d.indexOf(name, dir)
 	}
-	err := raftlog.Inspect(d.fs, dir, raftlog.Inspector{
+	err := logoffline.Inspect(d.fs, dir, logoffline.Inspector{
 		Identity: func(id raftlog.Identity) {
 			d.out.line("log "+name, field{"uid", id.UID.String()}, field{"replica", id.Replica},
 				field{"generation", id.Generation})
@@ -105,8 +106,8 @@ func (d *dumper) log(name string) error {
 		},
 		PackedEntry: func(_ string, e *raftlog.Entry) error { return d.packed(name, e) },
 		Segment:     d.segment,
-		Frame:       func(f raftlog.InspectedFrame) error { return d.frame(name, f) },
-		End: func(file string, stop raftlog.FrameStop) {
+		Frame:       func(f logoffline.InspectedFrame) error { return d.frame(name, f) },
+		End: func(file string, stop logoffline.FrameStop) {
 			d.out.line("  end", field{"offset", stop.Offset}, field{"why", stop.Reason}, field{"torn", stop.Torn},
 				field{"damaged", stop.Corrupt})
 		},
@@ -127,7 +128,7 @@ func (d *dumper) log(name string) error {
 	return errors.Join(err, d.out.err)
 }
 
-func (d *dumper) segment(file string, h raftlog.SegmentHeader) {
+func (d *dumper) segment(file string, h logoffline.SegmentHeader) {
 	d.out.line("segment", field{"file", file}, field{"sequence", h.Sequence}, field{"first", h.First},
 		field{"created", clock(h.Created)}, field{"first-time", clock(h.FirstTime)}, field{"term-before", h.TermBefore},
 		field{"term", h.Hard.Term}, field{"vote", h.Hard.Vote}, field{"commit", h.Hard.Commit}, field{"boot", h.BootID},
@@ -154,7 +155,7 @@ func (d *dumper) packed(name string, e *raftlog.Entry) error {
 	return nil
 }
 
-func (d *dumper) frame(name string, f raftlog.InspectedFrame) error {
+func (d *dumper) frame(name string, f logoffline.InspectedFrame) error {
 	if d.out.err != nil {
 		return errStopDump
 	}
@@ -266,7 +267,7 @@ func (d *dumper) indexOf(name, dir string) error {
 // checkpointOf prints the records of the newest checkpoint.
 func (d *dumper) checkpointOf(name, dir string) error {
 	d.out.line("checkpoint of " + name)
-	index, err := raftlog.InspectCheckpoint(d.fs, dir, func(key, value []byte) error {
+	index, err := logoffline.InspectCheckpoint(d.fs, dir, func(key, value []byte) error {
 		if name == metadataLog {
 			if record, err := image.DecodeRecord(key, value); err == nil {
 				d.out.line("  " + image.Describe(record))

@@ -15,7 +15,7 @@ import (
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
-	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/offline"
 )
 
@@ -179,7 +179,7 @@ func (l *logs) verify() *cobra.Command {
 
 // verifyOne checks one log and returns the number of problems.
 func (l *logs) verifyOne(out *printer, name string) (int, error) {
-	r, err := raftlog.Verify(l.fs, path.Join(l.dataDir, name))
+	r, err := logoffline.Verify(l.fs, path.Join(l.dataDir, name))
 	if err != nil {
 		return 0, err
 	}

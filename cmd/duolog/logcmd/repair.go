@@ -18,7 +18,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/raftlog"
+	logoffline "github.com/duolog/duolog/raftlog/offline"
 	"github.com/duolog/duolog/rocketcore/offline"
 )
 
@@ -29,7 +29,7 @@ const corruptDir = "corrupt"
 type repair struct {
 	*logs
 	dryRun  bool
-	options raftlog.SalvageOptions
+	options logoffline.SalvageOptions
 }
 
 // RepairReport is the command's output. It is also stored next to the original files.
@@ -157,17 +157,17 @@ func (r *repair) plan(staged *vfs.Staged, name string) (plan offline.SalvageRepo
 	if name != metadataLog {
 		return offline.Salvage(staged, dir, r.options)
 	}
-	plan.Notes, err = raftlog.Salvage(raftlog.SalvageConfig{FS: staged, Dir: dir, SalvageOptions: r.options})
+	plan.Notes, err = logoffline.Salvage(logoffline.SalvageConfig{FS: staged, Dir: dir, SalvageOptions: r.options})
 	return plan, err
 }
 
 func repairAdvice(err error) string {
 	reason := strings.ReplaceAll(err.Error(), "\n", "; ")
-	if errors.Is(err, raftlog.ErrReplicated) {
+	if errors.Is(err, logoffline.ErrReplicated) {
 		return reason +
 			". Start the node: it repairs itself from a peer. Use --force only if no peer has an intact copy"
 	}
-	if errors.Is(err, raftlog.ErrUnknownEffect) {
+	if errors.Is(err, logoffline.ErrUnknownEffect) {
 		return reason +
 			". Restore a backup (duolog restore), or discard the log from the corrupt entry onward with --truncate"
 	}

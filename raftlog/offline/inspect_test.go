@@ -1,4 +1,4 @@
-package raftlog
+package offline
 
 import (
 	"bytes"
@@ -11,6 +11,9 @@ import (
 
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/raftlog/internal/entry"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
@@ -18,16 +21,16 @@ import (
 // bodies.
 func inspectedLog(t *testing.T, fs vfs.FS) (bodies []string) {
 	t.Helper()
-	l, _ := openLone(t, fs)
+	l := openLog(t, fs)
 	for i := range 200 {
 		body := fmt.Sprintf("k%d=%s", i, strings.Repeat("v", 1000))
-		mustPropose(t, l, Command{Kind: 1, Version: 3, Body: []byte(body)})
+		mustPropose(t, l, entry.Command{Kind: 1, Version: 3, Body: []byte(body)})
 		bodies = append(bodies, body)
 		if i%80 == 79 {
 			must.OK(t, l.Checkpoint())
 		}
 	}
-	closeLog(t, l)
+	must.OK(t, l.Close())
 	return bodies
 }
 
@@ -36,16 +39,16 @@ func TestInspectShowsEveryCommand(t *testing.T) {
 	want := inspectedLog(t, fs)
 	var got []string
 	var segments, ends int
-	var last Index
+	var last entry.Index
 	err := Inspect(fs, "shard", Inspector{
-		Identity: func(id Identity) {
-			if id.UID != (UID{7}) || id.Replica != 1 || id.Generation != 1 {
+		Identity: func(id layout.Identity) {
+			if id.UID != (entry.UID{7}) || id.Replica != 1 || id.Generation != 1 {
 				t.Errorf("identity %+v", id)
 			}
 		},
 		Segment: func(_ string, h SegmentHeader) {
 			segments++
-			if UID(h.UID) != (UID{7}) || h.Sequence != uint64(segments) {
+			if entry.UID(h.UID) != (entry.UID{7}) || h.Sequence != uint64(segments) {
 				t.Errorf("segment header %+v", h)
 			}
 		},
@@ -58,7 +61,7 @@ func TestInspectShowsEveryCommand(t *testing.T) {
 					t.Errorf("command of kind %d version %d", c.Kind, c.Version)
 				}
 				got = append(got, string(c.Body))
-				last = Index(f.Index)
+				last = entry.Index(f.Index)
 			}
 			return nil
 		},
@@ -106,8 +109,7 @@ func TestCommittedCorruptionIsReported(t *testing.T) {
 		if len(r.Problems) == 0 || !errors.As(r.Problems[0], &corrupt) || corrupt.File != file {
 			t.Fatalf("segment %d: problems %v", s.Sequence, r.Problems)
 		}
-		m := newListMachine()
-		l, err := Open(loneConfig(fs, m))
+		l, err := raftlog.Open(logConfig(fs))
 		if err == nil {
 			if e, err := l.ReadEntry(t.Context(), index); !errors.Is(err, segment.ErrCorrupt) {
 				t.Fatalf("segment %d: corrupt entry %d is served: %v %v", s.Sequence, index, e, err)
@@ -126,11 +128,11 @@ func TestCommittedCorruptionIsReported(t *testing.T) {
 // The location of an inspected command points to its data in the file.
 func TestInspectedLocations(t *testing.T) {
 	fs := vfs.NewMemory()
-	l, _ := openLone(t, fs)
+	l := openLog(t, fs)
 	for i := range 5 {
-		mustPropose(t, l, Command{Kind: 1, Head: []byte("head"), Body: []byte{byte(i), 7, 9}})
+		mustPropose(t, l, entry.Command{Kind: 1, Head: []byte("head"), Body: []byte{byte(i), 7, 9}})
 	}
-	closeLog(t, l)
+	must.OK(t, l.Close())
 	seen := 0
 	err := Inspect(fs, "shard", Inspector{Frame: func(f InspectedFrame) error {
 		for _, c := range f.Commands {
@@ -156,11 +158,11 @@ func TestInspectedLocations(t *testing.T) {
 }
 
 // firstCommand returns the offset of a payload byte of the first command entry in a segment file.
-func firstCommand(t *testing.T, fs vfs.FS, file string) (at int64, index Index) {
+func firstCommand(t *testing.T, fs vfs.FS, file string) (at int64, index entry.Index) {
 	t.Helper()
 	_, _, err := segment.Inspect(fs, file, func(f segment.Frame) error {
 		if at == 0 && len(decodeFrame(file, f).Commands) > 0 {
-			at, index = f.Offset+56+30, Index(f.Index)
+			at, index = f.Offset+56+30, entry.Index(f.Index)
 		}
 		return nil
 	})

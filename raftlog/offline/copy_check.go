@@ -1,4 +1,4 @@
-package raftlog
+package offline
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"github.com/duolog/duolog/internal/sealed"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog/internal/checkpoint"
+	"github.com/duolog/duolog/raftlog/internal/entry"
 	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/packs"
 	"github.com/duolog/duolog/raftlog/internal/segment"
@@ -19,7 +20,7 @@ import (
 // nothing, so it may be given hard links to the files of other backups.
 type CopyChecker struct {
 	// MachineFile, if set, verifies the contents of a file that the machine keeps; see Log.Files.
-	MachineFile func(fs vfs.FS, file string, uid UID) error
+	MachineFile func(fs vfs.FS, file string, uid entry.UID) error
 
 	fs       vfs.FS
 	dir      string
@@ -29,10 +30,10 @@ type CopyChecker struct {
 }
 
 // NewCopyChecker returns a checker for the files of c below dir.
-func NewCopyChecker(fs vfs.FS, dir string, c *Copy) (*CopyChecker, error) {
+func NewCopyChecker(fs vfs.FS, dir string, c *layout.Copy) (*CopyChecker, error) {
 	generation := strconv.Itoa(layout.FirstGeneration)
 	name := path.Join(generation, layout.CheckpointPrefix, checkpoint.ManifestName(uint64(c.Index)))
-	i := slices.IndexFunc(c.Files, func(f CopiedFile) bool { return f.Name == name })
+	i := slices.IndexFunc(c.Files, func(f layout.CopiedFile) bool { return f.Name == name })
 	if i < 0 {
 		return nil, fmt.Errorf("log copy has no checkpoint at entry %d", c.Index)
 	}
@@ -87,7 +88,8 @@ func (c *CopyChecker) Finish() error {
 		return err
 	}
 	if id.UID != c.meta.UID {
-		return fmt.Errorf("%w: checkpoint of log %s in the directory of %s", ErrWrongLog, UID(c.meta.UID), id.UID)
+		return fmt.Errorf("%w: checkpoint of log %s in the directory of %s", layout.ErrWrongLog,
+			entry.UID(c.meta.UID), id.UID)
 	}
 	generation := path.Join(c.dir, strconv.Itoa(layout.FirstGeneration))
 	ckpt, err := checkpoint.Open(c.fs, path.Join(generation, layout.CheckpointPrefix), checkpoint.KeepAll)

@@ -1,4 +1,4 @@
-package raftlog
+package offline
 
 import (
 	"errors"
@@ -32,17 +32,17 @@ type (
 type InspectedFrame struct {
 	Frame
 	File        string
-	Commands    []Applied // for a command entry
-	Change      string    // for a membership change entry
-	Undecodable error     // why the payload cannot be decoded; every replica skips such an entry
+	Commands    []entry.Applied // for a command entry
+	Change      string          // for a membership change entry
+	Undecodable error           // why the payload cannot be decoded; every replica skips such an entry
 }
 
 // Inspector holds the callbacks of Inspect. Nil callbacks are skipped.
 type Inspector struct {
-	Identity func(Identity)
+	Identity func(layout.Identity)
 	// Pack is called for each pack, and PackedEntry for the retained part of each entry in it.
-	Pack        func(file string, g SegmentInfo)
-	PackedEntry func(file string, e *Entry) error
+	Pack        func(file string, g layout.SegmentInfo)
+	PackedEntry func(file string, e *entry.Entry) error
 	Segment     func(file string, h SegmentHeader)
 	Frame       func(InspectedFrame) error
 	End         func(file string, stop FrameStop)
@@ -94,7 +94,7 @@ func sealedFiles(fs vfs.FS, dir, sub string) ([]string, error) {
 }
 
 // inspectPacks returns corruption as an error that names the file.
-func inspectPacks(fs vfs.FS, generation string, uid UID, in Inspector) error {
+func inspectPacks(fs vfs.FS, generation string, uid entry.UID, in Inspector) error {
 	packed, corrupt, err := packs.List(fs, path.Join(generation, "packs"), path.Join(generation, layout.MergedDir), uid)
 	if err = errors.Join(append(corrupt, err)...); err != nil {
 		return err
@@ -108,7 +108,7 @@ func inspectPacks(fs vfs.FS, generation string, uid UID, in Inspector) error {
 			continue
 		}
 		err := entry.FromPack(func(visit func(*packs.Command) error) error { return p.Check(fs, uid, visit) },
-			func(e *Entry) error { return in.PackedEntry(p.File, e) })
+			func(e *entry.Entry) error { return in.PackedEntry(p.File, e) })
 		if err != nil {
 			return err
 		}
@@ -124,7 +124,7 @@ func inspectSegment(fs vfs.FS, file string, in Inspector) error {
 		}
 		in.Segment(file, h)
 	}
-	h, stop, err := segment.Inspect(fs, file, func(f segment.Frame) error {
+	_, stop, err := segment.Inspect(fs, file, func(f segment.Frame) error {
 		if in.Frame == nil {
 			return nil
 		}
@@ -133,7 +133,6 @@ func inspectSegment(fs vfs.FS, file string, in Inspector) error {
 	if err != nil {
 		return err
 	}
-	_ = h // already passed to in.Segment
 	if in.End != nil {
 		in.End(file, stop)
 	}
@@ -148,7 +147,7 @@ func decodeFrame(file string, f segment.Frame) InspectedFrame {
 	case f.Type == entry.TypeConfChange:
 		out.Change = describeChange(f.Payload)
 	default:
-		location := Location{Offset: uint32(f.PayloadOffset()), Length: uint32(len(f.Payload))}
+		location := segment.Location{Offset: uint32(f.PayloadOffset()), Length: uint32(len(f.Payload))}
 		out.Commands, out.Undecodable = entry.ParseCommands(nil, f.Payload, location)
 	}
 	return out
@@ -156,14 +155,14 @@ func decodeFrame(file string, f segment.Frame) InspectedFrame {
 
 // VerifyReport is the result of Verify.
 type VerifyReport struct {
-	Identity    Identity
-	First, Last Index
-	Term        Term
-	Vote        ReplicaID
-	Commit      Index
-	Segments    []SegmentInfo // packed segments first
-	Checkpoints []Index       // intact checkpoints, newest first
-	Files       int           // number of state machine files; see Log.Files
+	Identity    layout.Identity
+	First, Last entry.Index
+	Term        entry.Term
+	Vote        entry.ReplicaID
+	Commit      entry.Index
+	Segments    []layout.SegmentInfo // packed segments first
+	Checkpoints []entry.Index        // intact checkpoints, newest first
+	Files       int                  // number of state machine files; see Log.Files
 	FileBytes   int64
 	Clean       bool  // the replica was shut down cleanly
 	TornBytes   int64 // size of the torn tail, which the next start truncates
@@ -185,13 +184,14 @@ func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 		return VerifyReport{}, err
 	}
 	out := VerifyReport{
-		Identity: id, First: Index(r.First), Last: Index(r.Last), Term: Term(r.Hard.Term), Vote: ReplicaID(r.Hard.Vote),
-		Commit: Index(r.Hard.Commit), Clean: r.Clean, TornBytes: r.Torn.Torn, TornOffset: r.Torn.Offset,
+		Identity: id, First: entry.Index(r.First), Last: entry.Index(r.Last),
+		Term: entry.Term(r.Hard.Term), Vote: entry.ReplicaID(r.Hard.Vote),
+		Commit: entry.Index(r.Hard.Commit), Clean: r.Clean, TornBytes: r.Torn.Torn, TornOffset: r.Torn.Offset,
 		Problems: r.Problems,
 	}
-	if UID(r.UID) != id.UID {
+	if entry.UID(r.UID) != id.UID {
 		out.Problems = append(out.Problems,
-			fmt.Errorf("%w: segments of log %s in the directory of %s", ErrWrongLog, UID(r.UID), id.UID))
+			fmt.Errorf("%w: segments of log %s in the directory of %s", layout.ErrWrongLog, entry.UID(r.UID), id.UID))
 	}
 	packed, corrupt, err := packs.List(fs, path.Join(gen, "packs"), path.Join(gen, layout.MergedDir), id.UID)
 	if err != nil {
@@ -221,13 +221,13 @@ func Verify(fs vfs.FS, dir string) (VerifyReport, error) {
 			out.Problems = append(out.Problems, fmt.Errorf("checkpoint %d: %w", c.Index, err))
 			continue
 		}
-		out.Checkpoints = append(out.Checkpoints, Index(c.Index))
+		out.Checkpoints = append(out.Checkpoints, entry.Index(c.Index))
 	}
 	// Entries lost at the end look like a torn tail if no frame follows them. Only the checkpoint reveals the loss.
 	if len(out.Problems) == 0 && len(out.Checkpoints) > 0 &&
 		(out.Checkpoints[0] > out.Last || out.Checkpoints[0]+1 < out.First) {
 		out.Problems = append(out.Problems, fmt.Errorf("%w: %s has entries %d to %d, but the checkpoint is at entry %d",
-			ErrCorrupt, path.Join(gen, "log"), out.First, out.Last, out.Checkpoints[0]))
+			segment.ErrCorrupt, path.Join(gen, "log"), out.First, out.Last, out.Checkpoints[0]))
 	}
 	err = out.verifyFiles(fs, dir)
 	return out, err
@@ -259,13 +259,13 @@ func (r *VerifyReport) verifyFiles(fs vfs.FS, dir string) error {
 
 // CheckpointInfo identifies the last entry that a checkpoint includes.
 type CheckpointInfo struct {
-	Index Index
-	Term  Term
+	Index entry.Index
+	Term  entry.Term
 	Time  int64 // log time, ms
 }
 
 // InspectCheckpoint yields the records of a replica's newest intact checkpoint and returns its index.
-func InspectCheckpoint(fs vfs.FS, dir string, yield func(key, value []byte) error) (Index, error) {
+func InspectCheckpoint(fs vfs.FS, dir string, yield func(key, value []byte) error) (entry.Index, error) {
 	info, err := ReadCheckpoint(fs, dir, yield)
 	return info.Index, err
 }
@@ -282,7 +282,7 @@ func ReadCheckpoint(fs vfs.FS, dir string, yield func(key, value []byte) error) 
 	}
 	for n := ckpt.Newest(); n != nil; n = ckpt.Newest() {
 		if n.Verify() == nil {
-			return CheckpointInfo{Index(n.Index), Term(n.Term), n.Time}, n.Records(yield)
+			return CheckpointInfo{entry.Index(n.Index), entry.Term(n.Term), n.Time}, n.Records(yield)
 		}
 		ckpt.DropNewest()
 	}

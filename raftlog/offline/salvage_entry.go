@@ -1,4 +1,4 @@
-package raftlog
+package offline
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 
 // Section is a part of an entry that has its own CRC-32C.
 type Section struct {
-	Location Location
+	Location segment.Location
 	CRC      uint32 // as stored
 	Intact   bool
 	// Header is the number of leading bytes that Salvage may correct. The rest is user data, which is never guessed.
@@ -25,8 +25,8 @@ type Section struct {
 
 // RebuiltEntry is an entry reconstructed from a machine's index. Term and Time are 0 if the entry stored nothing.
 type RebuiltEntry struct {
-	Index    Index
-	Term     Term
+	Index    entry.Index
+	Term     entry.Term
 	Time     int64
 	Commands []RebuiltCommand
 }
@@ -37,24 +37,24 @@ type RebuiltCommand struct {
 	End  uint32
 	Note uint32 // for a pack
 	// Encode returns the command. It may extend it by slack bytes, which are too few for a padding command.
-	Encode func(slack int) Command
+	Encode func(slack int) entry.Command
 }
 
 // CorruptPack is the remaining content of one segment in a corrupt pack.
 type CorruptPack struct {
 	Sequence uint64
-	Intact   []Entry
+	Intact   []entry.Entry
 	Corrupt  []CorruptCommand
 	// Incomplete means that commands may be missing from both lists.
 	Incomplete bool
 	// First and Last are the segment's index range. The machine may correct them if Guessed is set.
-	First, Last Index
+	First, Last entry.Index
 	Guessed     bool
 }
 
 // CorruptCommand is a command of a pack that fails its checksum.
 type CorruptCommand struct {
-	Index  Index
+	Index  entry.Index
 	Offset uint32 // in the segment
 	Bytes  []byte
 }
@@ -105,7 +105,7 @@ func (s *salvage) repairEntry(h *segment.Hole) ([]byte, error) {
 func (s *salvage) rebuild(h *segment.Hole) (payload []byte, ok bool, err error) {
 	var e RebuiltEntry
 	if s.Machine != nil && !h.Superseded {
-		if e, ok = s.Machine.Rebuild(h.Sequence, Index(h.Index), h.File); !ok {
+		if e, ok = s.Machine.Rebuild(h.Sequence, entry.Index(h.Index), h.File); !ok {
 			return nil, false, nil
 		}
 	}
@@ -118,12 +118,12 @@ func (s *salvage) rebuild(h *segment.Hole) (payload []byte, ok bool, err error) 
 }
 
 // sections parses a candidate payload for a hole. The returned entry aliases the payload.
-func (s *salvage) sections(h *segment.Hole, payload []byte) (e *Entry, sections []Section, ok bool) {
+func (s *salvage) sections(h *segment.Hole, payload []byte) (e *entry.Entry, sections []Section, ok bool) {
 	if h.Type != entry.TypeNormal {
 		return nil, nil, true
 	}
-	commands, err := entry.ParseCommands(nil, payload, Location{Segment: h.Sequence, Offset: uint32(h.Offset)})
-	e = &Entry{Index: Index(h.Index), Term: Term(h.Term), Time: h.Time, Commands: commands}
+	commands, err := entry.ParseCommands(nil, payload, segment.Location{Segment: h.Sequence, Offset: uint32(h.Offset)})
+	e = &entry.Entry{Index: entry.Index(h.Index), Term: entry.Term(h.Term), Time: h.Time, Commands: commands}
 	if err == nil && s.Machine != nil {
 		sections = s.Machine.Sections(e)
 	}
@@ -176,7 +176,8 @@ func layOut(h *segment.Hole, commands []RebuiltCommand) ([]byte, error) {
 	}
 	payload := binary.LittleEndian.AppendUint64(nil, uint64(h.Time))
 	pad := func(bytes int) {
-		padding := Command{Kind: KindPadding, Version: 1, Body: make([]byte, bytes-entry.CommandHeaderBytes)}
+		zeros := make([]byte, bytes-entry.CommandHeaderBytes)
+		padding := entry.Command{Kind: entry.KindPadding, Version: 1, Body: zeros}
 		payload = append(entry.AppendCommandHeader(payload, &padding), padding.Body...)
 	}
 	for _, rebuilt := range commands {
@@ -208,17 +209,18 @@ func (s *salvage) repairPack(r *packs.Recovered) error {
 		return errors.New("log has a pack, but its state machine does not use packs")
 	}
 	p := &CorruptPack{
-		Sequence: r.Sequence, Incomplete: r.Incomplete, First: Index(r.First), Last: Index(r.Last), Guessed: r.Guessed,
+		Sequence: r.Sequence, Incomplete: r.Incomplete,
+		First: entry.Index(r.First), Last: entry.Index(r.Last), Guessed: r.Guessed,
 	}
 	for _, c := range r.Corrupt {
-		p.Corrupt = append(p.Corrupt, CorruptCommand{Index(c.Index), c.Offset, c.Bytes})
+		p.Corrupt = append(p.Corrupt, CorruptCommand{entry.Index(c.Index), c.Offset, c.Bytes})
 	}
 	_ = entry.FromPack(func(visit func(*packs.Command) error) error { // neither function fails
 		for i := range r.Commands {
 			_ = visit(&r.Commands[i])
 		}
 		return nil
-	}, func(e *Entry) error {
+	}, func(e *entry.Entry) error {
 		p.Intact = append(p.Intact, *e)
 		return nil
 	})

@@ -1,4 +1,4 @@
-package raftlog
+package offline
 
 import (
 	"bytes"
@@ -35,24 +35,24 @@ var ErrUnknownEffect = errors.New("entry is newer than the checkpoint, and its e
 // SalvageMachine interprets the commands of a log for Salvage. The metadata log needs none, because its checkpoint
 // holds all relevant state.
 type SalvageMachine interface {
-	// Restore is called first, with the checkpoint that the replica will start from.
-	Restore(Checkpoint) error
+	// Restore is called first, with the last entry and the records of the checkpoint that the replica will start from.
+	Restore(last entry.Index, records func(yield func(key, value []byte) error) error) error
 	// Sections lists the parts of an entry that have their own checksums.
-	Sections(*Entry) []Section
+	Sections(*entry.Entry) []Section
 	// Blank replaces the corrupt sections of an entry with placeholders, in place.
-	Blank(*Entry) error
+	Blank(*entry.Entry) error
 	// Rebuild reconstructs the commands of a corrupt entry from the machine's index. ok is false if the index does not
 	// cover the entry.
-	Rebuild(sequence uint64, index Index, segment []byte) (e RebuiltEntry, ok bool)
+	Rebuild(sequence uint64, index entry.Index, segment []byte) (e RebuiltEntry, ok bool)
 	// RebuildPack does the same for the commands that a pack has lost.
 	RebuildPack(*CorruptPack) ([]RebuiltEntry, error)
 	// Truncate reports that the log will be truncated within a segment. Dropped is called for each intact entry that is
 	// discarded.
 	Truncate(sequence uint64)
-	Dropped(*Entry)
+	Dropped(*entry.Entry)
 	// If any file has changed, Entry is called for every entry of the salvaged log. Files is then called with the files
 	// of Log.Files.
-	Entry(*Entry) error
+	Entry(*entry.Entry) error
 	Files(fs *vfs.Staged, names []string) error
 }
 
@@ -75,7 +75,7 @@ type SalvageOptions struct {
 // salvage is one run of Salvage.
 type salvage struct {
 	SalvageConfig
-	id         Identity
+	id         layout.Identity
 	generation string
 	from       *checkpoint.Snapshot
 	restarted  bool // from is the empty state at the beginning of the log
@@ -155,7 +155,7 @@ func (s *salvage) chooseCheckpoint() (*checkpoint.Inventory, error) {
 	if s.Machine == nil {
 		return inventory, nil
 	}
-	return inventory, s.Machine.Restore(restoredCheckpoint{s.from})
+	return inventory, s.Machine.Restore(entry.Index(s.from.Index), s.from.Records)
 }
 
 func (s *salvage) salvageFiles(inventory *checkpoint.Inventory) error {
@@ -168,7 +168,8 @@ func (s *salvage) salvageFiles(inventory *checkpoint.Inventory) error {
 		}
 		return payload, err
 	}, func(f Frame) {
-		s.Machine.Dropped(&Entry{Index: Index(f.Index), Time: f.Time, Commands: decodeFrame("", f).Commands})
+		commands := decodeFrame("", f).Commands
+		s.Machine.Dropped(&entry.Entry{Index: entry.Index(f.Index), Time: f.Time, Commands: commands})
 	})
 	if err == nil {
 		err = packs.Salvage(s.FS, s.sub(layout.PackPrefix), s.sub(layout.MergedDir), s.id.UID, s.repairPack)
@@ -201,22 +202,22 @@ func (s *salvage) replay() error {
 	if err != nil {
 		return err
 	}
-	show := func(e *Entry) error {
+	show := func(e *entry.Entry) error {
 		if s.Machine == nil || len(e.Commands) == 0 || e.Commands[0].Kind >= entry.FirstInternalKind {
 			return nil
 		}
 		return s.Machine.Entry(e)
 	}
 	var sequence uint64
-	var pending []Entry // not known to be committed: a later frame may supersede them
-	flush := func(upTo Index) (err error) {
+	var pending []entry.Entry // not known to be committed: a later frame may supersede them
+	flush := func(upTo entry.Index) (err error) {
 		for ; len(pending) > 0 && pending[0].Index <= upTo && err == nil; pending = pending[1:] {
 			err = show(&pending[0])
 		}
 		return err
 	}
 	err = Inspect(s.FS, s.Dir, Inspector{
-		PackedEntry: func(_ string, e *Entry) error {
+		PackedEntry: func(_ string, e *entry.Entry) error {
 			if uint64(e.Index) >= first.First {
 				return nil // a crash left both the pack and its segment
 			}
@@ -230,25 +231,16 @@ func (s *salvage) replay() error {
 			if f.Type == entry.TypeConfChange && f.Index > s.from.Index {
 				s.replicated = true
 			}
-			e := Entry{Index: Index(f.Index), Term: Term(f.Term), Time: f.Time}
+			e := entry.Entry{Index: entry.Index(f.Index), Term: entry.Term(f.Term), Time: f.Time}
 			if len(f.Commands) > 0 && f.Undecodable == nil {
 				e.Commands, _ = entry.ParseCommands(nil, bytes.Clone(f.Payload),
-					Location{Segment: sequence, Offset: uint32(f.PayloadOffset())})
+					segment.Location{Segment: sequence, Offset: uint32(f.PayloadOffset())})
 			}
-			pending = append(slices.DeleteFunc(pending, func(p Entry) bool { return p.Index >= e.Index }), e)
-			return flush(Index(f.Commit))
+			pending = append(slices.DeleteFunc(pending, func(p entry.Entry) bool { return p.Index >= e.Index }), e)
+			return flush(entry.Index(f.Commit))
 		},
 	})
 	return errors.Join(err, flush(1<<64-1))
-}
-
-// CheckpointForSalvage writes a checkpoint if this replica is the only one, or has unrepaired corruption. Salvage can
-// rebuild any entry that a checkpoint covers, so a node calls this at shutdown.
-func (l *Log) CheckpointForSalvage() error {
-	if !l.loneVoter() && !l.Corrupt() || l.Failed() != nil || l.ckpt().Newest().Index >= l.applied.Load() {
-		return nil
-	}
-	return l.Checkpoint()
 }
 
 // check verifies the staged replica and decides whether the changes are allowed.

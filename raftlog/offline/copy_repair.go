@@ -1,4 +1,4 @@
-package raftlog
+package offline
 
 import (
 	"cmp"
@@ -8,14 +8,16 @@ import (
 	"path"
 
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/raftlog/internal/entry"
+	"github.com/duolog/duolog/raftlog/internal/layout"
 	"github.com/duolog/duolog/raftlog/internal/segment"
 )
 
 // Donor is another replica's copy, from which individual entries are taken for a repair.
 type Donor struct {
-	Copy *Copy
+	Copy *layout.Copy
 	// Fetch returns all bytes of a file, unverified.
-	Fetch func(*CopiedFile) ([]byte, error)
+	Fetch func(*layout.CopiedFile) ([]byte, error)
 
 	name string // name of the most recently fetched segment
 	data []byte
@@ -23,7 +25,7 @@ type Donor struct {
 
 // segmentOf returns the last segment of a copy that starts at or before index, and the last index before the next
 // segment.
-func segmentOf(c *Copy, index uint64) (file *CopiedFile, last uint64) {
+func segmentOf(c *layout.Copy, index uint64) (file *layout.CopiedFile, last uint64) {
 	for i := range c.Files {
 		first, ok := segment.FirstEntry(c.Files[i].Name)
 		if ok && first <= index {
@@ -36,7 +38,7 @@ func segmentOf(c *Copy, index uint64) (file *CopiedFile, last uint64) {
 	return file, last
 }
 
-func (d *Donor) entry(uid UID, index uint64) (Frame, error) {
+func (d *Donor) entry(uid entry.UID, index uint64) (Frame, error) {
 	file, last := segmentOf(d.Copy, index)
 	if file == nil || index > last {
 		return Frame{}, errors.New("donor replica has no segment with the entry")
@@ -57,7 +59,7 @@ func (d *Donor) entry(uid UID, index uint64) (Frame, error) {
 
 // RepairSegment returns a corrupt segment of copy c with its corrupt entries replaced from other replicas. Segment
 // files differ between replicas, but an entry with the same index and term is identical on all of them.
-func (k *CopyChecker) RepairSegment(c *Copy, name string, donors []*Donor) ([]byte, error) {
+func (k *CopyChecker) RepairSegment(c *layout.Copy, name string, donors []*Donor) ([]byte, error) {
 	data, err := vfs.ReadFile(k.fs, path.Join(k.dir, name), math.MaxUint32)
 	if err != nil {
 		return nil, err
