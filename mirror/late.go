@@ -11,16 +11,15 @@ import (
 	"github.com/duolog/duolog/mirror/source"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // A RocketMQ source delivers delayed and half messages after the promotion, at offsets that local producers have taken.
 // They are appended as ordinary messages, each under an idempotency key. One change then advances the read position and
 // deletes the keys. Both are coordinator records of the queue's shard; see docs/format/coordinate.md.
 
-const latePrefix = rocketcore.LateKeyPrefix
-
 func lateKey(q message.Queue) string {
-	return fmt.Sprintf("%s%s/%d", latePrefix, image.FormatUUID(image.UUID(q.Topic)), q.Number)
+	return fmt.Sprintf("%s%s/%d", records.MirrorLate, image.FormatUUID(image.UUID(q.Topic)), q.Number)
 }
 
 // lateOffset returns the next offset to read from the source of a promoted partition.
@@ -79,8 +78,8 @@ const lateRecordsPerChange = 1000
 func (s *Service) dropLateRecords(ctx context.Context, store *rocketcore.Store) {
 	obsolete := func() (keys []string) {
 		img := s.Image()
-		_ = store.Records().Each(latePrefix, func(key string, _ []byte) error { // the function never fails
-			encoded, _, _ := strings.Cut(key[len(latePrefix):], "/")
+		_ = store.Records().Each(records.MirrorLate, func(key string, _ []byte) error { // the function never fails
+			encoded, _, _ := strings.Cut(key[len(records.MirrorLate):], "/")
 			id, _ := image.ParseUUID(encoded)
 			if topic, ok := img.TopicByID(id); ok {
 				if t, ok := img.MirrorOf(topic); ok && !t.Detached {

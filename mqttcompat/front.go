@@ -59,7 +59,6 @@ func New(svc *service.Service, o Options) *Front {
 	f.cluster = cluster.New(cluster.Config{
 		Service: svc, PublishWill: f.publishWill, Options: func() *cluster.Options { return &f.options().Options },
 	})
-	svc.Moves.Attachments = f.cluster
 	svc.Ordering.StoresMQTT = f.storesMessages
 	f.control = rpc.Provide(svc.Calls, "mqtt control", f.serveControl)
 	svc.Metrics.GaugeFunc("duolog_mqtt_queued_bytes", "Size of the queued and in-flight messages of connected clients.",

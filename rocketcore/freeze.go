@@ -8,11 +8,8 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// LateKeyPrefix begins the idempotency keys of the messages that a mirror appends after its promotion.
-const LateKeyPrefix = state.LateKeyPrefix
-
 // SetFrozen freezes or thaws a queue. A frozen queue rejects new messages with ErrReadOnly, except those under a key
-// with LateKeyPrefix. Its open transactions can still end, and its delayed messages are still delivered.
+// of records.MirrorLate. Its open transactions can still end, and its delayed messages are still delivered.
 func (x *Mirrors) SetFrozen(ctx context.Context, q message.Queue, frozen bool) error {
 	c := &state.ControlMirror{Do: state.ThawQueue, Queue: q, Generation: 1}
 	if frozen {

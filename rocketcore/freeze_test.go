@@ -6,6 +6,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 func TestFrozenQueueRejectsNewMessages(t *testing.T) {
@@ -29,7 +30,7 @@ func TestFrozenQueueRejectsNewMessages(t *testing.T) {
 		wantError(t, "append under a key", appendUnder("retry"), ErrReadOnly)
 		_, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "a")}, Group: "g"}).Wait(t.Context())
 		wantError(t, "prepare", err, ErrReadOnly)
-		must.OK(t, appendUnder(LateKeyPrefix+"1"))
+		must.OK(t, appendUnder(records.MirrorLate+"1"))
 		must.OK(t, s.Mirrors().SetFrozen(t.Context(), q, false))
 		must.OK(t, appendUnder(""))
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // A queue moves to another shard in the steps of docs/decisions/partition-moves.md. The engine stores each shard's part
@@ -26,9 +27,6 @@ const (
 	Sealed     = state.Sealed     // rejects all changes with ErrMoving
 	Departed   = state.Departed   // deleted, and not opened again by OpenQueues
 )
-
-// MovedRecord is a coordinator record that moves with a queue.
-type MovedRecord = state.MovedRecord
 
 // Of returns a queue's state in a move, as applied on this replica.
 func (x *Moves) Of(q message.Queue) QueueMove {
@@ -150,13 +148,13 @@ func (x *Moves) Settle(ctx context.Context) error {
 
 // ExportState returns a sealed queue's producers and leases, and the given records, as the parts for InstallState.
 // Errors: ErrStaleMove unless the queue is sealed for the attempt.
-func (x *Moves) ExportState(q message.Queue, attempt uint64, records []MovedRecord) ([][]byte, error) {
+func (x *Moves) ExportState(q message.Queue, attempt uint64, attached []records.Record) ([][]byte, error) {
 	x.store.machine.mu.RLock()
 	defer x.store.machine.mu.RUnlock()
 	if m := x.store.machine.state.Moves.Of(q); m.Phase != Sealed || m.Attempt != attempt {
 		return nil, fmt.Errorf("export queue %s: %w", q, ErrStaleMove)
 	}
-	return x.store.machine.state.Export(q, records), nil
+	return x.store.machine.state.Export(q, attached), nil
 }
 
 // InstallState stores a part of ExportState in the installing queue. Parts must be installed in order.

@@ -5,6 +5,7 @@ import (
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // moveSteps is the golden history of a queue that arrives after an abandoned handover, and of one that departs.
@@ -33,7 +34,7 @@ func moveSteps(s *script) []goldenStep {
 		state.Propose(&state.Append{Queue: in, Batch: message.Build([]message.Record{{Value: []byte("a")}},
 			message.BuildOptions{Producer: &message.Producer{ID: 7}})}),
 		change(in, QueueMove{}, phase(Sealed, 7))))
-	parts, err := source.store.Moves().ExportState(in, 7, []MovedRecord{{Key: "retained", Value: []byte("v")}})
+	parts, err := source.store.Moves().ExportState(in, 7, []records.Record{{Key: "retained", Value: []byte("v")}})
 	must.OK(s.t, err)
 	exported, err := state.DecodeInstallState(parts[0])
 	must.OK(s.t, err)

@@ -17,8 +17,9 @@ func checkLeaderTasks(m *Module, report func(*File, token.Pos, string, ...any)) 
 			receiver, method := methodCall(n)
 			_, through := methodCall(receiver)
 			followsQuorum := through == "Log" && within(file.Dir, "broker")
-			if method == "Lead" && !followsQuorum || method == "LeadSlots" && file.Dir != "service/coordinator" {
-				report(file, n.Pos(), "%s: the tasks of a shard's leader run on service/leader", method)
+			followsSlots := through == "Slots" && file.Dir == "service/coordinator"
+			if method == "Lead" && !followsQuorum && !followsSlots {
+				report(file, n.Pos(), "Lead: the tasks of a shard's leader run on service/leader")
 			}
 			return true
 		})

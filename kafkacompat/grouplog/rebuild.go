@@ -9,7 +9,7 @@ import (
 
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/group"
-	"github.com/duolog/duolog/service/coordinator"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // rebuiltRange is a range of old changes that have left the shard's history, rebuilt from the current state and ordered
@@ -109,7 +109,7 @@ func (l *Log) each(since int64, visit func(*rocketcore.GroupChange)) {
 		}
 	}
 	later := l.recorded()
-	_ = l.records.Each(coordinator.GroupRecords, func(key string, value []byte) error { // the callback never fails
+	_ = l.records.Each(records.KafkaGroup, func(key string, value []byte) error { // the callback never fails
 		c := rocketcore.GroupChange{Number: l.records.Number(key), Record: key, Value: value}
 		r, err := group.ReadRecord(value)
 		if err != nil || later[key] || !l.writer.shows(&c) {

@@ -11,7 +11,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
-	"github.com/duolog/duolog/service/coordinator"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // The record versions that Apache Kafka 4 writes (GroupCoordinatorRecordHelpers).
@@ -59,7 +59,7 @@ func (w *writer) shows(c *rocketcore.GroupChange) bool {
 		_, known := w.topic(c.Offset.Queue.Topic)
 		return known
 	}
-	if !strings.HasPrefix(c.Record, coordinator.GroupRecords) {
+	if !strings.HasPrefix(c.Record, records.KafkaGroup) {
 		return false
 	}
 	r, err := group.ReadRecord(c.Value)
@@ -73,7 +73,7 @@ func (w *writer) record(c *rocketcore.GroupChange) (Record, bool) {
 	out := Record{Offset: c.Number, Time: c.Time}
 	if c.Record != "" {
 		key := kmsg.GroupMetadataKey{
-			Version: metadataKeyVersion, Group: text.Decode(strings.TrimPrefix(c.Record, coordinator.GroupRecords)),
+			Version: metadataKeyVersion, Group: text.Decode(strings.TrimPrefix(c.Record, records.KafkaGroup)),
 		}
 		out.Key = key.AppendTo(nil)
 		if !c.Gone {

@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/mirror/source"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 const (
@@ -197,7 +198,7 @@ func (l *lane) load(ctx context.Context) error {
 		return nil
 	}
 	// This change has no effect, but follows any that an earlier lane left in flight.
-	if err := l.change(ctx, func(c *rocketcore.Change) { c.Delete(keyPrefix) }); err != nil {
+	if err := l.change(ctx, func(c *rocketcore.Change) { c.Delete(records.MirrorLedger) }); err != nil {
 		return err
 	}
 	l.ledger = newLedger(l.base)

@@ -22,6 +22,7 @@ import (
 	"github.com/duolog/duolog/mirror/source"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/rpc"
@@ -79,9 +80,6 @@ type partition struct {
 	trailed       bool // the mirror appends the source's late messages to the queue
 }
 
-// keyPrefix begins the keys of ledgers, which continue with the ids of the mirror and the topic, and the partition.
-const keyPrefix = "mirror.reverse/"
-
 // partitionsOf lists the partitions of reversed topics, except those of deleted ones.
 func partitionsOf(img *image.Image, m *image.Mirror, topics []image.ReversedTopic) (all []partition) {
 	for i := range topics {
@@ -90,7 +88,7 @@ func partitionsOf(img *image.Image, m *image.Mirror, topics []image.ReversedTopi
 		if !exists {
 			continue
 		}
-		prefix := keyPrefix + image.FormatUUID(m.ID) + "/" + image.FormatUUID(t.TopicID) + "/"
+		prefix := records.MirrorLedger + image.FormatUUID(m.ID) + "/" + image.FormatUUID(t.TopicID) + "/"
 		add := func(number int32, broker string, queue int32) *partition {
 			all = append(all, partition{
 				mirror: m.Name, topic: t.Name, queue: message.Queue{Topic: message.TopicID(t.TopicID), Number: number},
@@ -184,8 +182,8 @@ func (s *Service) Clean(ctx context.Context, store *rocketcore.Store) {
 // obsolete returns the queues of the ledgers that no reversal uses, by key.
 func (s *Service) obsolete(store *rocketcore.Store) map[string]message.Queue {
 	img, queues := s.Image(), map[string]message.Queue{}
-	_ = store.Records().Each(keyPrefix, func(key string, _ []byte) error { // the function never fails
-		mirrorID, rest, _ := strings.Cut(key[len(keyPrefix):], "/")
+	_ = store.Records().Each(records.MirrorLedger, func(key string, _ []byte) error { // the function never fails
+		mirrorID, rest, _ := strings.Cut(key[len(records.MirrorLedger):], "/")
 		topicID, number, _ := strings.Cut(rest, "/")
 		id, _ := image.ParseUUID(topicID)
 		if r, _ := img.Reversed(id); r != nil {

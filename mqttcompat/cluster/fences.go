@@ -3,10 +3,8 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/rpc"
 )
 
@@ -73,7 +72,7 @@ func (c *Cluster) serveOwners(ctx context.Context, from rpc.Origin, clients *[]s
 	owners, slots := make([]Ownership, len(*clients)), store.Slots().View()
 	for i, client := range *clients {
 		var s Session
-		if record, ok := store.Records().Get(sessionRecords + client); ok && json.Unmarshal(record, &s) == nil {
+		if record, ok := store.Records().Get(records.MQTTSession + client); ok && json.Unmarshal(record, &s) == nil {
 			owners[i] = Ownership{s.ID, s.Epoch, s.Disconnected == 0}
 		}
 		if store.Slots().View() != slots || !slots.Holds(client) {
@@ -156,37 +155,18 @@ func (f *fences) clear() {
 
 // loadOwned indexes a record that belongs to a session.
 func (l *shardLeader) loadOwned(key string) error {
-	if !strings.HasPrefix(key, memberRecords) && !strings.HasPrefix(key, onceRecords) {
+	if !strings.HasPrefix(key, records.MQTTMember) && !strings.HasPrefix(key, records.MQTTOnce) {
 		return nil
 	}
-	owner, group, err := parseOwned(key)
+	owner, err := records.ParseOwner(key)
 	if err != nil {
 		return err
 	}
-	l.owned[key] = owner
-	if group != "" {
-		l.members[group]++
+	l.owned[key] = Owner{Client: owner.Client, ID: owner.Session}
+	if owner.Group != "" {
+		l.members[owner.Group]++
 	}
 	return nil
-}
-
-// parseOwned parses the key of such a record: the session id, a field, the client id and, for a member, its group.
-func parseOwned(key string) (o Owner, group string, err error) {
-	rest, member := strings.CutPrefix(key, memberRecords)
-	parts := strings.SplitN(strings.TrimPrefix(rest, onceRecords), "/", 3)
-	if len(parts) < 3 {
-		return o, "", errors.New("truncated key")
-	}
-	o.Client = parts[2]
-	if member {
-		n, err := strconv.ParseUint(parts[1], 16, 16)
-		if err != nil || int(n) > len(o.Client) {
-			return o, "", errors.New("invalid length of the client id")
-		}
-		o.Client, group = o.Client[:n], o.Client[n:]
-	}
-	o.ID, err = strconv.ParseUint(parts[0], 16, 64)
-	return o, group, err
 }
 
 // sweepInterval is the period at which a leader deletes the records of ended sessions and expired retained messages.

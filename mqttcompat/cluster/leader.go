@@ -11,6 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/leader"
 	"github.com/duolog/duolog/service/rpc"
@@ -73,6 +74,8 @@ func (h *host) lead(ctx context.Context, c *Cluster, term leader.Term) {
 		Cluster: c, shard: term.Shard, store: term.Store, slots: slots, term: slots.Epoch(term.Number), ctx: ctx,
 		requests: make(chan *envelope), sequences: map[uint64]uint64{}, posted: notify.NewSignal(),
 	}
+	removeWriter := c.svc.Moves.Writers.Add(l.store, l.awaitRound)
+	defer removeWriter()
 	h.leader.Store(l)
 	defer h.leader.CompareAndSwap(l, nil) // the leader of a newer replica may have taken its place
 	defer l.helpers.Wait()
@@ -95,25 +98,13 @@ func (h *host) lead(ctx context.Context, c *Cluster, term leader.Term) {
 	}
 }
 
-// Key prefixes of the stored records.
-const (
-	allRecords          = "mqtt."
-	sessionRecords      = "mqtt.session/"
-	subscriptionRecords = "mqtt.subscriptions/"
-	progressRecords     = "mqtt.progress/"
-	retainedRecords     = "mqtt.retained/"
-	onceRecords         = "mqtt.once/"
-	shareRecords        = "mqtt.share/"
-	memberRecords       = "mqtt.member/"
-)
-
 func (l *shardLeader) load() error {
 	l.stopTimers()
 	_, l.completedMoves = l.store.Moves().Active()
 	l.startsMerged = false
 	l.sessions, l.retained = map[string]*entry{}, retainedIndex{}
 	l.owned, l.members = map[string]Owner{}, map[string]int{}
-	return l.store.Records().Each(allRecords, func(key string, value []byte) error {
+	return l.store.Records().Each(records.MQTT, func(key string, value []byte) error {
 		if err := errors.Join(l.loadSession(key, value), l.loadRetained(key, value), l.loadOwned(key)); err != nil {
 			l.svc.Log.Error("invalid MQTT record ignored", "shard", l.shard, "key", fault.Clip(key), "err", err)
 		}

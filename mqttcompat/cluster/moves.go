@@ -9,72 +9,18 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
 )
 
-// A partition takes its retained messages, its unreleased QoS 2 messages and its shared subscriptions to another shard.
-// They do not change while it is handed over, and operations that were addressed to the former shard follow it.
+// A partition takes some records to another shard; see records.Attached. They do not change while it is handed over,
+// and operations that were addressed to the former shard follow it.
 
-// startRecords hold the first offset of a shared subscription in a partition that has arrived, until the leader has
-// added it to the subscription's record. The partition, a slash and the group follow.
-const startRecords = "mqtt.start/"
+func (q Queue) text() []byte { return records.QueueText(message.Queue(q)) }
 
-func (q Queue) text() []byte {
-	text, _ := q.MarshalText() // cannot fail
-	return text
-}
-
-// Attached implements move.Attachments.
-func (c *Cluster) Attached(
-	ctx context.Context, shard image.ShardID, store *rocketcore.Store, queue message.Queue,
-) (records []rocketcore.MovedRecord, leaving []string, err error) {
-	if err := c.awaitRound(ctx, shard); err != nil {
-		return nil, nil, err
-	}
-	q, groups := Queue(queue), map[string]bool{}
-	var members []rocketcore.MovedRecord
-	starts := startRecords + string(q.text()) + "/"
-	err = store.Records().Each(allRecords, func(key string, value []byte) error {
-		moves := false
-		switch {
-		case strings.HasPrefix(key, retainedRecords):
-			at, _, _, err := readRetained(value)
-			moves = err == nil && at.Queue == q
-		case strings.HasPrefix(key, onceRecords):
-			_, note, err := rocketcore.ReadOnce(value)
-			moves = err == nil && string(note) == string(q.text())
-		case strings.HasPrefix(key, memberRecords):
-			members = append(members, rocketcore.MovedRecord{Key: key, Value: value})
-		case strings.HasPrefix(key, starts):
-			moves, groups[key[len(starts):]] = true, true
-		case strings.HasPrefix(key, shareRecords):
-			group := key[len(shareRecords):]
-			if offset, ok := storedStarts(store, group).Of(q); ok {
-				start, _ := json.Marshal(Position{q, offset}) // all fields can be encoded
-				records = append(records, rocketcore.MovedRecord{Key: starts + group, Value: start})
-				groups[group] = true
-			}
-		}
-		if moves {
-			records, leaving = append(records, rocketcore.MovedRecord{Key: key, Value: value}), append(leaving, key)
-		}
-		return nil
-	})
-	for _, m := range members { // they stay members here too, for the shard's other partitions
-		if _, group, err := parseOwned(m.Key); err == nil && groups[group] {
-			records = append(records, m)
-		}
-	}
-	return records, leaving, err
-}
-
-// awaitRound returns when the shard's current round, which may have begun before a seal, has ended.
-func (c *Cluster) awaitRound(ctx context.Context, shard image.ShardID) error {
-	l := c.host(shard).leader.Load()
-	if l == nil {
-		return nil
-	}
+// awaitRound returns when the current round, which may have begun before a seal, has ended.
+func (l *shardLeader) awaitRound(ctx context.Context) error {
 	begun := make(chan struct{})
 	l.post(func(*round) { close(begun) })
 	select {
@@ -99,16 +45,16 @@ func (r *round) followMoves() {
 		r.retained = retainedIndex{}
 		r.owned = map[string]Owner{}
 		r.members = map[string]int{}
-		_ = r.store.Records().Each(allRecords, func(key string, value []byte) error {
+		_ = r.store.Records().Each(records.MQTT, func(key string, value []byte) error {
 			_ = r.loadRetained(key, value)
 			_ = r.loadOwned(key) // load has logged the invalid ones
 			return nil
 		})
 	}
 	r.completedMoves, r.startsMerged = completed, true
-	_ = r.store.Records().Each(startRecords, func(key string, value []byte) error {
+	_ = r.store.Records().Each(records.MQTTStart, func(key string, value []byte) error {
 		var at Position
-		_, group, _ := strings.Cut(key[len(startRecords):], "/")
+		_, group, _ := strings.Cut(key[len(records.MQTTStart):], "/")
 		if json.Unmarshal(value, &at) == nil && r.members[group] > 0 {
 			r.addStarts(group, Positions{at})
 		}

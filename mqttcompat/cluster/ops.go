@@ -188,7 +188,7 @@ type Queue message.Queue
 
 // MarshalText returns the topic id in hexadecimal, a colon and the partition number.
 func (q Queue) MarshalText() ([]byte, error) {
-	return strconv.AppendInt(append(hex.AppendEncode(nil, q.Topic[:]), ':'), int64(q.Number), 10), nil
+	return q.text(), nil
 }
 
 // UnmarshalText is the inverse of MarshalText.

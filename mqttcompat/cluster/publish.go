@@ -8,6 +8,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
 )
@@ -150,7 +151,7 @@ func (r *round) awaitAppends() (unknown error) {
 
 // onceKey returns the key of the record that marks a QoS 2 message as stored. A will has packet id 0.
 func onceKey(o Owner, packetID uint16) string {
-	return fmt.Sprintf("%s%016x/%04x/%s", onceRecords, o.ID, packetID, o.Client)
+	return fmt.Sprintf("%s%016x/%04x/%s", records.MQTTOnce, o.ID, packetID, o.Client)
 }
 
 func (r *round) release(op *Op) {

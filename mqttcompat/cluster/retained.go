@@ -1,14 +1,12 @@
 package cluster
 
 import (
-	"encoding/binary"
-	"errors"
 	"slices"
 	"strings"
 
-	"github.com/duolog/duolog/internal/fields"
 	"github.com/duolog/duolog/protocol/mqtt"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/fault"
 )
 
@@ -21,7 +19,8 @@ type Scan struct {
 	Before Positions `json:"before,omitzero"`
 	// Dollar lets a leading wildcard match names that begin with $.
 	Dollar bool `json:"dollar,omitzero"`
-	// Visible keeps the names of partitions that are not in Before out of Page.Last.
+	// Visible marks an administrator's scan, in which Before lists the partitions that the caller may read. The names
+	// in other partitions are then skipped entirely, because Page.Last would reveal them.
 	Visible bool `json:"visible,omitzero"`
 }
 
@@ -40,38 +39,27 @@ type Retained struct {
 }
 
 const (
-	retainedVersion = 1
 	// retainedOverhead approximates the memory of a retained message beyond its name and record.
 	retainedOverhead = 256
 	// maxPageBytes limits the pages of one operation.
 	maxPageBytes = 256 << 10
 )
 
-// readRetained decodes a stored record: version (1), topic id (16), partition (4), offset (8), expiry time (8), and a
-// batch of one record.
-func readRetained(value []byte) (at Position, expires int64, batch []byte, err error) {
-	in := fields.Reader{Rest: value}
-	version := in.U8()
-	copy(at.Queue.Topic[:], in.Bytes(len(at.Queue.Topic)))
-	at.Queue.Number = int32(in.U32())
-	at.Offset = message.Offset(in.I64())
-	expires = in.I64()
-	if in.Failed || version != retainedVersion {
-		return at, 0, nil, errors.New("truncated record or unknown version")
-	}
-	return at, expires, in.Rest, nil
-}
-
 func (l *shardLeader) loadRetained(key string, value []byte) error {
-	name, ok := strings.CutPrefix(key, retainedRecords)
+	name, ok := strings.CutPrefix(key, records.MQTTRetained)
 	if !ok {
 		return nil
 	}
-	at, expires, batch, err := readRetained(value)
+	stored, err := records.DecodeRetained(value)
 	if err == nil {
-		l.retained.set(retainedEntry{name, at, expires, retainedOverhead + len(name) + len(batch)})
+		l.retained.set(newRetainedEntry(name, stored))
 	}
 	return err
+}
+
+func newRetainedEntry(name string, stored records.Retained) retainedEntry {
+	at := Position{Queue(stored.Queue), stored.Offset}
+	return retainedEntry{name, at, stored.Expires, retainedOverhead + len(name) + len(stored.Batch)}
 }
 
 // reserveRetained rejects a retained message that would grow the shard beyond its limit.
@@ -98,17 +86,17 @@ func (r *round) retain(op *Op, offset message.Offset) {
 		r.unretain(op.Name)
 		return
 	}
-	le, batch := binary.LittleEndian, message.Build([]message.Record{op.Record}, message.BuildOptions{})
-	value := le.AppendUint32(append([]byte{retainedVersion}, op.Queue.Topic[:]...), uint32(op.Queue.Number))
-	value = le.AppendUint64(le.AppendUint64(value, uint64(offset)), uint64(op.Expires))
-	r.put(retainedRecords+op.Name, append(value, batch...))
-	size := retainedOverhead + len(op.Name) + len(batch)
-	r.retained.set(retainedEntry{op.Name, Position{op.Queue, offset}, op.Expires, size})
+	stored := records.Retained{
+		Queue: message.Queue(op.Queue), Offset: offset, Expires: op.Expires,
+		Batch: message.Build([]message.Record{op.Record}, message.BuildOptions{}),
+	}
+	r.put(records.MQTTRetained+op.Name, stored.Encode())
+	r.retained.set(newRetainedEntry(op.Name, stored))
 }
 
 func (r *round) unretain(name string) (found bool) {
 	if found = r.retained.remove(name); found {
-		r.delete(retainedRecords + name)
+		r.delete(records.MQTTRetained + name)
 	}
 	return found
 }
@@ -170,10 +158,10 @@ func (r *round) page(s *Scan, budget *responseBudget) Page {
 		if !matches || e.Offset >= before || e.expired(r.clock()) {
 			continue
 		}
-		value, _ := r.store.Records().Get(retainedRecords + e.name)
-		if _, _, batch, err := readRetained(value); err == nil {
-			if records, err := decodeBatch(batch, 1); err == nil {
-				page.Messages = append(page.Messages, Retained{e.Position, e.name, records[0]})
+		value, _ := r.store.Records().Get(records.MQTTRetained + e.name)
+		if stored, err := records.DecodeRetained(value); err == nil {
+			if decoded, err := decodeBatch(stored.Batch, 1); err == nil {
+				page.Messages = append(page.Messages, Retained{e.Position, e.name, decoded[0]})
 				budget.bytes -= e.size
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/fault"
 )
 
@@ -64,7 +65,7 @@ func (l *shardLeader) stopTimers() {
 }
 
 func (l *shardLeader) loadSession(key string, value []byte) error {
-	client, ok := strings.CutPrefix(key, sessionRecords)
+	client, ok := strings.CutPrefix(key, records.MQTTSession)
 	if !ok {
 		return nil
 	}
@@ -78,15 +79,15 @@ func (l *shardLeader) loadSession(key string, value []byte) error {
 
 func (r *round) putSession(e *entry) {
 	record, _ := json.Marshal(&e.Session) // all fields can be encoded
-	r.put(sessionRecords+e.Client, record)
+	r.put(records.MQTTSession+e.Client, record)
 }
 
 func (r *round) removeSession(e *entry) {
 	e.stopTimer()
 	delete(r.sessions, e.Client)
-	r.delete(sessionRecords + e.Client)
-	r.delete(subscriptionRecords + e.Client)
-	r.delete(progressRecords + e.Client)
+	r.delete(records.MQTTSession + e.Client)
+	r.delete(records.MQTTSubscriptions + e.Client)
+	r.delete(records.MQTTProgress + e.Client)
 }
 
 // epochBits is the part of an epoch that counts within a term.
@@ -179,8 +180,8 @@ func (r *round) describe(client string, result *Result, budget *responseBudget) 
 		result.Status = uncertain // a claim has taken effect
 	default:
 		stored := &Update{}
-		stored.Subscriptions, _ = r.store.Records().Get(subscriptionRecords + client)
-		stored.Progress, _ = r.store.Records().Get(progressRecords + client)
+		stored.Subscriptions, _ = r.store.Records().Get(records.MQTTSubscriptions + client)
+		stored.Progress, _ = r.store.Records().Get(records.MQTTProgress + client)
 		result.Sessions, result.Stored = e.snapshot(), stored
 		budget.bytes -= len(stored.Subscriptions) + len(stored.Progress)
 	}
@@ -199,10 +200,10 @@ func (r *round) save(op *Op, result *Result) {
 		return
 	}
 	if u.Subscriptions != nil {
-		r.put(subscriptionRecords+e.Client, u.Subscriptions)
+		r.put(records.MQTTSubscriptions+e.Client, u.Subscriptions)
 	}
 	if u.Progress != nil {
-		r.put(progressRecords+e.Client, u.Progress)
+		r.put(records.MQTTProgress+e.Client, u.Progress)
 	}
 	if op.Kind == Save {
 		return

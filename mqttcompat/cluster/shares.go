@@ -12,6 +12,7 @@ import (
 	"github.com/duolog/duolog/protocol/mqtt"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/deadletter"
 	"github.com/duolog/duolog/service/fault"
@@ -31,11 +32,11 @@ const LeaseTime = 15 * time.Second
 const maxDeliveries = 32
 
 func memberKey(o Owner, group string) string {
-	return fmt.Sprintf("%s%016x/%04x/%s%s", memberRecords, o.ID, len(o.Client), o.Client, group)
+	return fmt.Sprintf("%s%016x/%04x/%s%s", records.MQTTMember, o.ID, len(o.Client), o.Client, group)
 }
 
 func storedStarts(store *rocketcore.Store, group string) (starts Positions) {
-	if record, ok := store.Records().Get(shareRecords + group); ok {
+	if record, ok := store.Records().Get(records.MQTTShare + group); ok {
 		_ = json.Unmarshal(record, &starts) // without them, the next member's join stores new ones
 	}
 	return starts
@@ -55,11 +56,11 @@ func (r *round) setStarts(group string, starts Positions) {
 	}
 	r.starts[group] = starts
 	if starts == nil {
-		r.delete(shareRecords + group)
+		r.delete(records.MQTTShare + group)
 		return
 	}
 	record, _ := json.Marshal(starts) // all fields can be encoded
-	r.put(shareRecords+group, record)
+	r.put(records.MQTTShare+group, record)
 }
 
 func (r *round) join(o Owner, group string, offsets Positions) {

@@ -10,14 +10,15 @@ import (
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcompat/handler"
 	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/access"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
 )
 
 // Name server state for tools: KV configs and the brokers that are closed for writes. It is stored like the offsets of
-// a group named route.KVSlot, on that group's coordinator shard, whose leader serves it. Package route distributes the
-// parts that affect routes to all nodes.
+// a group named records.KVSlot, on that group's coordinator shard, whose leader serves it. Package route distributes
+// the parts that affect routes to all nodes.
 
 // Bounds of KV configs.
 const (
@@ -29,7 +30,7 @@ const (
 // kvKey names one config.
 type kvKey struct{ namespace, key string }
 
-func (k kvKey) record() string { return route.KVRecords + k.namespace + "\x00" + k.key }
+func (k kvKey) record() string { return records.RocketMQKV + k.namespace + "\x00" + k.key }
 
 func (k kvKey) check() error {
 	for _, name := range []string{k.namespace, k.key} {
@@ -56,7 +57,7 @@ func kvKeyOf(r *handler.Request, o image.Operation) (kvKey, error) {
 // OfKVs returns the broker that stores the name server state.
 func OfKVs(r *handler.Request) (route.Endpoint, string) {
 	endpoint := r.Caller.Endpoint
-	endpoint.Shard = r.Node.Image().Slot(route.KVSlot)
+	endpoint.Shard = r.Node.Image().Slot(records.KVSlot)
 	return endpoint, ""
 }
 
@@ -72,13 +73,13 @@ func PutKV(ctx context.Context, r *handler.Request) error {
 		return fault.New(fault.Invalid, "KV config %q: the value has %d bytes; it must have 1 to %d",
 			k.key, len(value), maxKVValue)
 	}
-	store, err := r.Node.Router.CoordinatorStore(route.KVSlot)
+	store, err := r.Node.Router.CoordinatorStore(records.KVSlot)
 	if err != nil {
 		return err
 	}
 	if _, had := store.Records().Get(k.record()); !had {
 		n := 0
-		if err := store.Records().Each(route.KVRecords, func(string, []byte) error { n++; return nil }); err != nil {
+		if err := store.Records().Each(records.RocketMQKV, func(string, []byte) error { n++; return nil }); err != nil {
 			return err
 		}
 		if n >= maxKVs {
@@ -90,7 +91,7 @@ func PutKV(ctx context.Context, r *handler.Request) error {
 
 // setRecord stores a record of the name server state, or deletes it if value is nil.
 func setRecord(ctx context.Context, f *handler.Node, key string, value []byte) error {
-	store, err := f.Router.CoordinatorStore(route.KVSlot)
+	store, err := f.Router.CoordinatorStore(records.KVSlot)
 	if err != nil {
 		return err
 	}
@@ -141,7 +142,7 @@ func ListKVs(ctx context.Context, r *handler.Request) *remoting.Command {
 	if err != nil {
 		return r.Fail(err)
 	}
-	table, prefix := map[string]string{}, route.KVRecords+namespace+"\x00"
+	table, prefix := map[string]string{}, records.RocketMQKV+namespace+"\x00"
 	view := r.Node.Guard.ClusterView(&r.Caller)
 	err = store.Records().Each(prefix, func(key string, value []byte) error {
 		key = strings.TrimPrefix(key, prefix)
@@ -158,11 +159,11 @@ func ListKVs(ctx context.Context, r *handler.Request) *remoting.Command {
 
 // currentKVs returns the store of KV configs, after it has applied every change made before the call.
 func currentKVs(ctx context.Context, f *handler.Node) (*rocketcore.Store, error) {
-	store, err := f.Router.CoordinatorStore(route.KVSlot)
+	store, err := f.Router.CoordinatorStore(records.KVSlot)
 	if err != nil {
 		return nil, err
 	}
-	if err = store.Barrier(ctx); err == nil && !store.Slots().View().Holds(route.KVSlot) {
+	if err = store.Barrier(ctx); err == nil && !store.Slots().View().Holds(records.KVSlot) {
 		err = rocketcore.ErrSlotMoved
 	}
 	return store, err
@@ -191,7 +192,7 @@ func setClosed(ctx context.Context, r *handler.Request, closed []byte, count str
 	if !ok {
 		return r.Fail(fault.New(fault.Internal, "broker %q does not exist", fault.Clip(broker)))
 	}
-	if err := setRecord(ctx, r.Node, route.ClosedRecords+broker, closed); err != nil {
+	if err := setRecord(ctx, r.Node, records.RocketMQClosed+broker, closed); err != nil {
 		return r.Fail(err)
 	}
 	topics := 0

@@ -6,6 +6,7 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/group"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // Nodes below feature level 4 store a group's locks on the shards of the queues, and read them only there. While such a
@@ -15,15 +16,12 @@ import (
 //
 // This file and its call sites can be deleted once upgrades from feature level 3 are not supported.
 
-// legacyLockRecords is the key prefix of these records, followed by the group name.
-const legacyLockRecords = "rocketmq.locks/"
-
 const legacyLockVersion = 1
 
 // readLegacy returns a group's locks as stored on the queues' shard. old reports whether they are, or may be, stored
 // there.
 func (s *shardLocks) readLegacy(name string, oldNodes bool) (kept []group.QueueLock, old bool, err error) {
-	record, found := s.store.Records().Get(legacyLockRecords + name)
+	record, found := s.store.Records().Get(records.RocketMQLegacyLocks + name)
 	if !found {
 		return nil, oldNodes, nil
 	}
@@ -38,9 +36,9 @@ func (s *shardLocks) readLegacy(name string, oldNodes bool) (kept []group.QueueL
 func (s *shardLocks) persistLegacy(ctx context.Context, name string, kept []group.QueueLock) error {
 	c := rocketcore.NewChange(s.store.Slots().Epoch(s.leadership))
 	if len(kept) > 0 {
-		c.Put(legacyLockRecords+name, group.AppendLocks([]byte{legacyLockVersion}, kept))
+		c.Put(records.RocketMQLegacyLocks+name, group.AppendLocks([]byte{legacyLockVersion}, kept))
 	} else {
-		c.Delete(legacyLockRecords + name)
+		c.Delete(records.RocketMQLegacyLocks + name)
 	}
 	return s.store.Records().Write(ctx, c)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/fault"
 )
@@ -389,7 +390,7 @@ func (l *Manager) busy(ctx context.Context, id image.ShardID, store lockStore, n
 	if busy, known := s.busy(name, l.now()); known {
 		return busy, nil
 	}
-	if _, found := store.Records().Get(legacyLockRecords + name); found {
+	if _, found := store.Records().Get(records.RocketMQLegacyLocks + name); found {
 		return true, nil
 	}
 	for shard, replica := range l.host.replicas {

@@ -19,6 +19,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/env"
 )
 
@@ -275,7 +276,7 @@ func TestUnpersistedLocksAreNotGranted(t *testing.T) {
 	if _, err := b.lock("g", a, lockQueue(1000)); err == nil || !strings.Contains(err.Error(), "the limit is 100") {
 		t.Errorf("beyond the limit: %v", err)
 	}
-	b.shard.records[legacyLockRecords+"bad"] = "?"
+	b.shard.records[records.RocketMQLegacyLocks+"bad"] = "?"
 	if _, err := b.lock("bad", a, lockQueue(0)); !errors.Is(err, group.ErrLockRecord) {
 		t.Errorf("a corrupt record: %v", err)
 	}

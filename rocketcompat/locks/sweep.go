@@ -7,6 +7,7 @@ import (
 
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore/group"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // sweepWait bounds the wait for the coordinator of one group.
@@ -46,8 +47,8 @@ func (l *Manager) groupsToSweep(s *shardLocks) map[string]bool {
 			return nil
 		})
 	}
-	_ = s.store.Records().Each(legacyLockRecords, func(key string, _ []byte) error {
-		names[strings.TrimPrefix(key, legacyLockRecords)] = true
+	_ = s.store.Records().Each(records.RocketMQLegacyLocks, func(key string, _ []byte) error {
+		names[strings.TrimPrefix(key, records.RocketMQLegacyLocks)] = true
 		return nil
 	})
 	now := l.now()

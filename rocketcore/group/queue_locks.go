@@ -8,6 +8,7 @@ import (
 
 	"github.com/duolog/duolog/internal/fields"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // An orderly RocketMQ consumer must hold the lock of each queue that it consumes. The leader of the queue's shard
@@ -162,22 +163,19 @@ type LocksResult struct {
 	Err   error
 }
 
-// lockRecords is the key prefix of queue lock records.
-const lockRecords = "rocketmq.locked/"
-
 // LocksKey returns the record key of a group's queue locks in one shard. It starts with [LocksPrefix].
 func LocksKey(shard int32, group string) string { return LocksPrefix(shard) + group }
 
 // LocksPrefix returns the key prefix of all groups' queue locks in one shard.
-func LocksPrefix(shard int32) string { return lockRecords + strconv.Itoa(int(shard)) + "/" }
+func LocksPrefix(shard int32) string { return records.RocketMQLocks + strconv.Itoa(int(shard)) + "/" }
 
 // EachLocks yields all queue lock records of a shard. states is the shard's States method.
 func EachLocks(
 	states func(prefix string, yield func(key string, value []byte) error) error,
 	yield func(group string, record []byte) error,
 ) error {
-	return states(lockRecords, func(key string, value []byte) error {
-		_, group, _ := strings.Cut(strings.TrimPrefix(key, lockRecords), "/")
+	return states(records.RocketMQLocks, func(key string, value []byte) error {
+		_, group, _ := strings.Cut(strings.TrimPrefix(key, records.RocketMQLocks), "/")
 		return yield(group, value)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/offsets"
 )
@@ -26,15 +27,8 @@ type groupStorage struct {
 
 var _ group.Storage = groupStorage{}
 
-// GroupRecords is the key prefix of group records in a shard's state.
-const GroupRecords = "kafka.group/"
-
-// pendingRecords is the key prefix of records that hold pending transactional offsets. The producer id and the group
-// name follow.
-const pendingRecords = "kafka.pending/"
-
 func pendingKey(group string, producerID int64) string {
-	return pendingRecords + strconv.FormatInt(producerID, 10) + "/" + group
+	return records.KafkaPending + strconv.FormatInt(producerID, 10) + "/" + group
 }
 
 func (k groupStorage) Flush(ctx context.Context) error { return k.store.Offsets().Flush(ctx) }
@@ -47,18 +41,18 @@ func (k groupStorage) HasOffsets(name string) bool {
 // Records yields the group records. It skips legacy names that are not valid UTF-8: their members rejoin under the
 // decoded name.
 func (k groupStorage) Records(yield func(name string, record []byte) error) error {
-	return k.store.Records().Each(GroupRecords, func(key string, value []byte) error {
+	return k.store.Records().Each(records.KafkaGroup, func(key string, value []byte) error {
 		if !utf8.ValidString(key) {
 			return nil
 		}
-		return yield(strings.TrimPrefix(key, GroupRecords), value)
+		return yield(strings.TrimPrefix(key, records.KafkaGroup), value)
 	})
 }
 
 // Pending yields the records of pending transactional offsets.
 func (k groupStorage) Pending(yield func(name string, producerID int64, record []byte) error) error {
-	return k.store.Records().Each(pendingRecords, func(key string, value []byte) error {
-		id, name, _ := strings.Cut(strings.TrimPrefix(key, pendingRecords), "/")
+	return k.store.Records().Each(records.KafkaPending, func(key string, value []byte) error {
+		id, name, _ := strings.Cut(strings.TrimPrefix(key, records.KafkaPending), "/")
 		producerID, err := strconv.ParseInt(id, 10, 64)
 		if err != nil {
 			return fmt.Errorf("invalid producer id in record key %q: %w", key, err)
@@ -67,18 +61,15 @@ func (k groupStorage) Pending(yield func(name string, producerID int64, record [
 	})
 }
 
-// memberRecords is the key prefix of consumer group member records.
-const memberRecords = "kafka.member/"
-
 // memberKey starts with the length of the group name, because both names may contain any character.
 func memberKey(name, member string) string {
-	return memberRecords + strconv.Itoa(len(name)) + "/" + name + "/" + member
+	return records.KafkaMember + strconv.Itoa(len(name)) + "/" + name + "/" + member
 }
 
 // Members yields the member records.
 func (k groupStorage) Members(yield func(name, member string, record []byte) error) error {
-	return k.store.Records().Each(memberRecords, func(key string, value []byte) error {
-		length, rest, _ := strings.Cut(strings.TrimPrefix(key, memberRecords), "/")
+	return k.store.Records().Each(records.KafkaMember, func(key string, value []byte) error {
+		length, rest, _ := strings.Cut(strings.TrimPrefix(key, records.KafkaMember), "/")
 		n, err := strconv.Atoi(length)
 		if err != nil || n < 0 || n >= len(rest) {
 			return fmt.Errorf("invalid member record key %.100q", key)
@@ -99,9 +90,9 @@ func (k groupStorage) Store(ctx context.Context, term uint64, steps []group.Step
 	for _, s := range steps {
 		switch s := s.(type) {
 		case group.PutRecord:
-			c.Put(GroupRecords+s.Group, s.Record)
+			c.Put(records.KafkaGroup+s.Group, s.Record)
 		case group.DeleteRecord:
-			c.Delete(GroupRecords + s.Group)
+			c.Delete(records.KafkaGroup + s.Group)
 		case group.PutPending:
 			c.Put(pendingKey(s.Group, s.ProducerID), s.Record)
 		case group.DeletePending:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/rocketcore/txn"
 )
 
@@ -15,13 +16,10 @@ type transactionStorage struct{ slotStorage }
 
 var _ txn.Storage = transactionStorage{}
 
-// transactionRecords is the key prefix of transactional id records in a shard's state.
-const transactionRecords = "kafka.transaction/"
-
 // Records yields the records of all transactional ids.
 func (k transactionStorage) Records(yield func(id string, record []byte) error) error {
-	return k.store.Records().Each(transactionRecords, func(key string, value []byte) error {
-		return yield(strings.TrimPrefix(key, transactionRecords), value)
+	return k.store.Records().Each(records.KafkaTransaction, func(key string, value []byte) error {
+		return yield(strings.TrimPrefix(key, records.KafkaTransaction), value)
 	})
 }
 
@@ -33,9 +31,9 @@ func (k transactionStorage) Store(term uint64, writes []txn.Write) (txn.PendingW
 	c := rocketcore.NewChange(term)
 	for _, w := range writes {
 		if w.Record == nil {
-			c.Delete(transactionRecords + w.ID)
+			c.Delete(records.KafkaTransaction + w.ID)
 		} else {
-			c.Put(transactionRecords+w.ID, w.Record)
+			c.Put(records.KafkaTransaction+w.ID, w.Record)
 		}
 	}
 	stored, err := k.store.Records().WriteLater(c)

@@ -13,6 +13,7 @@ import (
 	"github.com/duolog/duolog/internal/rocketfmt"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/delivery"
 )
 
@@ -32,16 +33,12 @@ func originOf(m *message.Message, own string) string {
 	return "o" + first
 }
 
-// failureRecords is the key prefix of the records that deduplicate copies. It is followed by the group name, a slash
-// and a hash.
-const failureRecords = "rocketmq.failed/"
-
 // failureKey returns the key of the record of a message's nth failure in a group. position distinguishes otherwise
 // identical copies, and is normally 0.
 func failureKey(c *failure, position message.Position) string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%d/%d/%s", c.failures(), position, c.origin.id)
-	return failureRecords + c.group + "/" + hex.EncodeToString(h.Sum(nil)[:16])
+	return records.RocketMQFailed + c.group + "/" + hex.EncodeToString(h.Sum(nil)[:16])
 }
 
 // note encodes the payload of a failure record: the position, topic id, queue number and offset of the failed message.
@@ -126,8 +123,8 @@ func (d *Service) forgetFailuresOf(ctx context.Context, store *rocketcore.Store)
 		change, n = rocketcore.NewChange(0), 0
 		return err
 	}
-	err := store.Records().Each(failureRecords, func(key string, record []byte) error {
-		group := strings.TrimPrefix(key[:strings.LastIndexByte(key, '/')], failureRecords)
+	err := store.Records().Each(records.RocketMQFailed, func(key string, record []byte) error {
+		group := strings.TrimPrefix(key[:strings.LastIndexByte(key, '/')], records.RocketMQFailed)
 		if !d.failureExpired(group, record, now) {
 			return nil
 		}

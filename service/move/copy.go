@@ -57,8 +57,8 @@ var errDiverged = errors.New("the copy differs from the source")
 func newCopier(l *shardLeader, img *image.Image, t *image.Topic, m *image.Move) *copier {
 	at, _ := route.PartitionOf(img, t, m.Partition)
 	return &copier{
-		shardLeader: l, queue: message.Queue{Topic: message.TopicID(t.ID), Number: m.Partition}, topic: t.Name, move: m.ID,
-		reason: m.Reason, from: at.Shard.ID, progress: placement.Progress{State: placement.Copying},
+		shardLeader: l, queue: message.Queue{Topic: message.TopicID(t.ID), Number: m.Partition}, topic: t.Name,
+		move: m.ID, reason: m.Reason, from: at.Shard.ID, progress: placement.Progress{State: placement.Copying},
 	}
 }
 
@@ -207,7 +207,7 @@ func callSource[Request, Response any](
 }
 
 // copyRecords copies the next records, and follows the source's start offset.
-func (c *copier) copyRecords(ctx context.Context) (*records, error) {
+func (c *copier) copyRecords(ctx context.Context) (*recordsResponse, error) {
 	size, w := readBytes, c.writer
 	if c.attempt == 0 {
 		size = int(min(max(c.env.Options().MoveBytesPerSecond/8, 1), readBytes))

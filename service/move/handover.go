@@ -61,7 +61,7 @@ func (c *copier) handOver(ctx context.Context) (waiting string, err error) {
 
 // install makes the queue equal to its source, which the first call seals. It returns the source's term.
 func (c *copier) install(ctx context.Context) (term int64, err error) {
-	var got *records
+	var got *recordsResponse
 	for got == nil || got.Next < got.End {
 		if got, err = c.copyRecords(ctx); err != nil {
 			return 0, err

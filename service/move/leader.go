@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/leader"
 	"github.com/duolog/duolog/service/route"
 )
@@ -118,7 +119,9 @@ func (l *shardLeader) holds(img *image.Image, q message.Queue) bool {
 
 // resolve ends a queue's part in a move that has switched, or can no longer do so. The metadata must be at least as new
 // as the queue's state: once a move or an attempt is over, it stays over.
-func (l *shardLeader) resolve(ctx context.Context, img *image.Image, q message.Queue, state rocketcore.QueueMove) error {
+func (l *shardLeader) resolve(
+	ctx context.Context, img *image.Image, q message.Queue, state rocketcore.QueueMove,
+) error {
 	if t, ok := img.TopicByID(image.UUID(q.Topic)); !ok || t.MoveEpoch < max(state.Move, state.Attempt) {
 		if err := l.env.Barrier(ctx); err != nil {
 			return err
@@ -137,7 +140,7 @@ func (l *shardLeader) resolve(ctx context.Context, img *image.Image, q message.Q
 	case !sealed:
 		return l.store.Moves().Change(ctx, q, state, rocketcore.QueueMove{Phase: rocketcore.Departed, Move: state.Move})
 	}
-	_, leaving, err := l.attached(ctx, q)
+	attached, err := l.attached(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -145,14 +148,15 @@ func (l *shardLeader) resolve(ctx context.Context, img *image.Image, q message.Q
 	if l.Departed != nil {
 		defer l.Departed()
 	}
-	return l.store.Moves().Depart(ctx, q, state, leaving)
+	return l.store.Moves().Depart(ctx, q, state, attached.Leaving)
 }
 
-func (l *shardLeader) attached(ctx context.Context, q message.Queue) ([]rocketcore.MovedRecord, []string, error) {
-	if l.Attachments == nil {
-		return nil, nil, nil
+// attached returns the coordinator records that move with a sealed queue.
+func (l *shardLeader) attached(ctx context.Context, q message.Queue) (*records.Move, error) {
+	if err := l.Writers.drain(ctx, l.store); err != nil {
+		return nil, err
 	}
-	return l.Attachments.Attached(ctx, l.shard, l.store, q)
+	return records.Attached(l.store.Records().Each, q)
 }
 
 // watchSeal abandons a handover whose target has gone silent, so that writes resume.

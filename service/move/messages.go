@@ -13,8 +13,8 @@ import (
 
 // The responses with batches are a JSON head followed by binary fields, because a batch may be smaller than its JSON.
 
-// records is the response to a recordsRequest.
-type records struct {
+// recordsResponse is the response to a recordsRequest.
+type recordsResponse struct {
 	recordsHead
 	batches []rocketcore.MirrorBatch
 }
@@ -33,14 +33,14 @@ type recordsHead struct {
 	Epochs []rocketcore.EpochStart
 }
 
-func (r *records) bytes() (n int) {
+func (r *recordsResponse) bytes() (n int) {
 	for i := range r.batches {
 		n += len(r.batches[i].Batch) + len(r.batches[i].Attributes)
 	}
 	return n
 }
 
-func (r *records) fields(f *fields.Codec) {
+func (r *recordsResponse) fields(f *fields.Codec) {
 	fields.List(f, &r.batches, message.BatchHeaderBytes, func(b *rocketcore.MirrorBatch) {
 		fields.Int64(f, &b.Base)
 		fields.Int64(f, &b.TagHash, &b.Time, &b.Due)
@@ -51,12 +51,14 @@ func (r *records) fields(f *fields.Codec) {
 }
 
 // MarshalBinary encodes the response for package rpc.
-func (r *records) MarshalBinary() ([]byte, error) {
+func (r *recordsResponse) MarshalBinary() ([]byte, error) {
 	return marshal(&r.recordsHead, r.bytes(), r.fields)
 }
 
 // UnmarshalBinary is the inverse of MarshalBinary. It retains b.
-func (r *records) UnmarshalBinary(b []byte) error { return unmarshal(b, &r.recordsHead, r.fields) }
+func (r *recordsResponse) UnmarshalBinary(b []byte) error {
+	return unmarshal(b, &r.recordsHead, r.fields)
+}
 
 // hiddenPage is the response to a hiddenRequest.
 type hiddenPage struct {

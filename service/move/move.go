@@ -12,26 +12,15 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
-	"github.com/duolog/duolog/rocketcore"
-	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/env"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/rpc"
 )
 
-// Attachments lists the coordinator records of a shard that belong to a queue.
-type Attachments interface {
-	// Attached returns the records for the target, and the keys of those that the source deletes when the queue has
-	// left. It is called on the shard's leader while the queue is sealed, and the records must not change afterwards.
-	Attached(
-		ctx context.Context, shard image.ShardID, store *rocketcore.Store, q message.Queue,
-	) (records []rocketcore.MovedRecord, leaving []string, err error)
-}
-
 // Service moves partitions. It is safe for concurrent use.
 type Service struct {
-	// Attachments may be nil. It must be set before Lead is called.
-	Attachments Attachments
+	// Writers are awaited before the records of a sealed queue are read.
+	Writers Writers
 	// Departed, if not nil, is called when a queue has left a shard, to wake the requests that wait for it there.
 	Departed func()
 	// AfterStep, if not nil, is called after each of Steps, so that a simulation can crash the node there.
@@ -39,7 +28,7 @@ type Service struct {
 
 	env     *env.Env
 	router  *route.Router
-	records *rpc.Method[recordsRequest, records]
+	records *rpc.Method[recordsRequest, recordsResponse]
 	hidden  *rpc.Method[hiddenRequest, hiddenPage]
 	state   *rpc.Method[stateRequest, statePart]
 

@@ -116,7 +116,9 @@ type recordsRequest struct {
 	Recalls message.Position
 }
 
-func (s *Service) serveRecords(ctx context.Context, from rpc.Origin, r *recordsRequest) (out records, err error) {
+func (s *Service) serveRecords(
+	ctx context.Context, from rpc.Origin, r *recordsRequest,
+) (out recordsResponse, err error) {
 	src, err := s.open(ctx, from.Shard, &r.call)
 	if err != nil {
 		return out, err
@@ -259,9 +261,9 @@ func (s *Service) serveState(ctx context.Context, from rpc.Origin, r *stateReque
 	}
 	var parts [][]byte
 	if r.Part == 0 {
-		attached, _, err := src.attached(ctx, r.Queue)
+		attached, err := src.attached(ctx, r.Queue)
 		if err == nil {
-			parts, err = src.store.Moves().ExportState(r.Queue, r.Attempt, attached)
+			parts, err = src.store.Moves().ExportState(r.Queue, r.Attempt, attached.Records)
 		}
 		if err != nil || len(parts) == 0 {
 			return statePart{}, err

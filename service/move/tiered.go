@@ -44,7 +44,7 @@ func (src *source) tiered(
 }
 
 // adopt appends the ranges of a response to a queue that has no local records.
-func (c *copier) adopt(ctx context.Context, got *records) (err error) {
+func (c *copier) adopt(ctx context.Context, got *recordsResponse) (err error) {
 	if first := got.Ranges[0].From; first > c.writer.End() {
 		c.writer.Restart(first)
 		c.timers = timers{}

@@ -29,7 +29,7 @@ type timers struct {
 const horizonLead = 5 * time.Second
 
 // copyTimers brings the delayed batches up to the state of a response, and in a handover also those that are due soon.
-func (c *copier) copyTimers(ctx context.Context, got *records) error {
+func (c *copier) copyTimers(ctx context.Context, got *recordsResponse) error {
 	own, err := c.store.Queues().Summary(c.queue)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/rpc"
 )
 
@@ -16,14 +17,8 @@ const OrderNamespace = "ORDER_TOPIC_CONFIG"
 // Routes include the order config of topics and reflect which brokers are closed for writes. Both are stored with the
 // KV configs. A node without a replica of that shard polls its leader for them.
 
-// The name server's state is stored like the offsets of a group named KVSlot.
-const (
-	KVSlot        = "rocketmq.kv"
-	KVRecords     = "rocketmq.kv/"     // followed by a namespace, a zero byte and a key
-	ClosedRecords = "rocketmq.closed/" // followed by a broker name
-	// orderRecords hold the configs of order topics, "broker:queues;…" by topic.
-	orderRecords = KVRecords + OrderNamespace + "\x00"
-)
+// orderRecords hold the configs of order topics, "broker:queues;…" by topic.
+const orderRecords = records.RocketMQKV + OrderNamespace + "\x00"
 
 // routeConfig caches that state on a node without a replica.
 type routeConfig struct {
@@ -50,12 +45,12 @@ func (r *Router) orderConf(topic string) string {
 
 // IsWritable reports whether routes direct producers to a broker.
 func (r *Router) IsWritable(broker string) bool {
-	return r.routeConfigValue(ClosedRecords+broker) == ""
+	return r.routeConfigValue(records.RocketMQClosed+broker) == ""
 }
 
 // routeConfigValue returns one record's value, or "" if it is absent or unknown.
 func (r *Router) routeConfigValue(record string) string {
-	if store, err := r.CoordinatorStore(KVSlot); err == nil {
+	if store, err := r.CoordinatorStore(records.KVSlot); err == nil {
 		value, _ := store.Records().Get(record)
 		return string(value)
 	}
@@ -75,7 +70,7 @@ func (r *Router) serveRouteConfig(_ context.Context, from rpc.Origin, _ *noReque
 	notes := map[string][]byte{}
 	size := 0
 	slots := store.Slots().View()
-	for _, prefix := range []string{ClosedRecords, orderRecords} {
+	for _, prefix := range []string{records.RocketMQClosed, orderRecords} {
 		if err := store.Records().Each(prefix, func(record string, value []byte) error {
 			size += len(record) + len(value)
 			if size <= maxRouteConfigBytes {
@@ -86,7 +81,7 @@ func (r *Router) serveRouteConfig(_ context.Context, from rpc.Origin, _ *noReque
 			return nil, err
 		}
 	}
-	if store.Slots().View() != slots || !slots.Holds(KVSlot) {
+	if store.Slots().View() != slots || !slots.Holds(records.KVSlot) {
 		return nil, rocketcore.ErrSlotMoved
 	}
 	return notes, nil
@@ -94,10 +89,10 @@ func (r *Router) serveRouteConfig(_ context.Context, from rpc.Origin, _ *noReque
 
 // fetchRouteConfig polls for the records while this node has no replica.
 func (r *Router) fetchRouteConfig(ctx context.Context) {
-	if _, err := r.CoordinatorStore(KVSlot); err == nil {
+	if _, err := r.CoordinatorStore(records.KVSlot); err == nil {
 		return
 	}
-	notes, err := r.config.service.CallAny(ctx, r.Image().Slot(KVSlot), rpc.Timeout, &noRequest{})
+	notes, err := r.config.service.CallAny(ctx, r.Image().Slot(records.KVSlot), rpc.Timeout, &noRequest{})
 	if err != nil {
 		r.Log.Debug("failed to fetch order configs and closed brokers for routes", "err", err)
 		return

@@ -13,6 +13,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/route"
 )
 
@@ -169,13 +170,13 @@ func (t *target) hiddenState() string {
 				}
 			}
 		}
-		must.OK(t.t, store.Records().Each(route.KVRecords, func(key string, value []byte) error {
+		must.OK(t.t, store.Records().Each(records.RocketMQKV, func(key string, value []byte) error {
 			if markers.MatchString(key) {
 				note(key, string(value))
 			}
 			return nil
 		}))
-		must.OK(t.t, store.Records().Each("mqtt.retained/hidden/", func(key string, value []byte) error {
+		must.OK(t.t, store.Records().Each(records.MQTTRetained+"hidden/", func(key string, value []byte) error {
 			note(key, value)
 			return nil
 		}))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/duolog/duolog/internal/fields"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // ChangeMove takes a queue from one state of a move to another. It is rejected with ErrStaleMove unless the queue is in
@@ -71,7 +72,7 @@ func (c *ChangeMove) transition(s *applyContext, q *Queue) error {
 	case from == Installing && to == NotMoving:
 		c.activate(s, q)
 	case from != NotMoving && to == Departed:
-		c.eachStaged(s, func(string, []byte) {})
+		c.dropStaged(s)
 		s.deleteQueues([]message.Queue{c.Queue})
 		s.Moves.Completed++
 	default:
@@ -80,9 +81,10 @@ func (c *ChangeMove) transition(s *applyContext, q *Queue) error {
 	return nil
 }
 
-// uninstall removes the state that an abandoned handover has installed, except for what a mirror has itself.
+// uninstall removes the staged records, idle producers, leases and transactional messages of an abandoned handover.
+// Producers with an open transaction stay, because the queue derives them from the batches that it has copied.
 func (c *ChangeMove) uninstall(s *applyContext, q *Queue) {
-	c.eachStaged(s, func(string, []byte) {})
+	c.dropStaged(s)
 	s.Producers.forgetIdle(q.ID)
 	s.deleteLeases([]message.Queue{c.Queue})
 	s.Prepared.deleteQueues(map[uint64]bool{q.ID: true})
@@ -90,7 +92,7 @@ func (c *ChangeMove) uninstall(s *applyContext, q *Queue) {
 }
 
 func (c *ChangeMove) activate(s *applyContext, q *Queue) {
-	c.eachStaged(s, func(key string, value []byte) { s.Records.put(key, value) })
+	c.publishStaged(s)
 	m := s.Mirrors.change(c.Queue)
 	m.Active, m.Promoted = false, q.End
 	s.Moves.Completed++
@@ -98,15 +100,24 @@ func (c *ChangeMove) activate(s *applyContext, q *Queue) {
 
 // stagedPrefix precedes the keys of an installing queue's coordinator records, which take effect only if it is
 // activated.
-func stagedPrefix(k message.Queue) string { return fmt.Sprintf("move/%x/%d/", k.Topic[:], k.Number) }
+func stagedPrefix(k message.Queue) string {
+	return fmt.Sprintf("%s%x/%d/", records.Staged, k.Topic[:], k.Number)
+}
 
-// eachStaged removes the queue's staged records, and passes each to use with its final key.
-func (c *ChangeMove) eachStaged(s *applyContext, use func(key string, value []byte)) {
+// dropStaged deletes the queue's staged records.
+func (c *ChangeMove) dropStaged(s *applyContext) {
+	for _, key := range s.Records.Keys(stagedPrefix(c.Queue)) {
+		s.dropRecord(key)
+	}
+}
+
+// publishStaged moves the queue's staged records to their final keys.
+func (c *ChangeMove) publishStaged(s *applyContext) {
 	prefix := stagedPrefix(c.Queue)
 	for _, key := range s.Records.Keys(prefix) {
 		value, _ := s.Records.Get(key)
 		s.dropRecord(key)
-		use(key[len(prefix):], value)
+		s.Records.put(key[len(prefix):], value)
 	}
 }
 

@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/duolog/duolog/internal/fields"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // InstallState gives an installing queue a part of its source's state. It is rejected with ErrStaleMove in any other
@@ -12,7 +13,7 @@ type InstallState struct {
 	Attempt   uint64
 	Producers []MovedProducer // those with an open transaction by its first offset
 	Groups    []MovedGroup
-	Records   []MovedRecord
+	Records   []records.Record
 }
 
 // MovedProducer is an idempotent producer's state, in its checkpoint encoding.
@@ -34,12 +35,6 @@ type MovedGroup struct {
 type MovedLease struct {
 	Offset message.Offset
 	Lease
-}
-
-// MovedRecord is a coordinator record that belongs to a queue.
-type MovedRecord struct {
-	Key   string
-	Value []byte
 }
 
 // Kind returns the command's kind.
@@ -78,7 +73,7 @@ func (c *InstallState) fields(f *fields.Codec) {
 			f.Flags(1, &l.Rejected)
 		})
 	})
-	fields.List(f, &c.Records, 2+4, func(r *MovedRecord) {
+	fields.List(f, &c.Records, 2+4, func(r *records.Record) {
 		f.Text(&r.Key)
 		f.Bytes(&r.Value)
 		f.Require(len(r.Value) > 0)
@@ -194,7 +189,7 @@ func (e *exporter) flush() {
 
 // Export returns the bodies of the InstallState commands for a sealed queue, with the given coordinator records. It
 // scans all producers of the shard.
-func (s *State) Export(k message.Queue, records []MovedRecord) [][]byte {
+func (s *State) Export(k message.Queue, attached []records.Record) [][]byte {
 	q := s.Queues.Get(k)
 	e := exporter{current: InstallState{Queue: k, Attempt: s.Moves.Of(k).Attempt}}
 	producer := func(id int64, p *Producer) {
@@ -215,7 +210,7 @@ func (s *State) Export(k message.Queue, records []MovedRecord) [][]byte {
 			e.group(key.Group, leased, &s.Leases)
 		}
 	}
-	for _, r := range records {
+	for _, r := range attached {
 		e.current.Records = append(e.current.Records, r)
 		e.grow(6 + len(r.Key) + len(r.Value))
 	}

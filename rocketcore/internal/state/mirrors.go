@@ -3,10 +3,10 @@ package state
 import (
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/duolog/duolog/internal/fields"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // MirroredQueue is the state of a queue that is or was a copy of another log. It outlives the promotion, because
@@ -111,12 +111,9 @@ func (s *State) writable(k message.Queue) error {
 	return nil
 }
 
-// LateKeyPrefix begins the keys of the Once commands that a frozen queue accepts.
-const LateKeyPrefix = "mirror.late/"
-
 // acceptsNew is writable for a new message, as opposed to the outcome of a transaction.
 func (s *applyContext) acceptsNew(k message.Queue) error {
-	if m := s.Mirrors.Get(k); m != nil && m.Frozen && !strings.HasPrefix(s.onceKey, LateKeyPrefix) {
+	if m := s.Mirrors.Get(k); m != nil && m.Frozen && !records.PassesFreeze(s.onceKey) {
 		return errFrozen
 	}
 	return s.writable(k)

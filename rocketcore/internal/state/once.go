@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/duolog/duolog/internal/fields"
-	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // Once makes an Append or a Schedule idempotent. If a record with the key exists, the inner command stores nothing and
@@ -64,7 +64,8 @@ func (c *Once) apply(s *applyContext) any {
 	result := c.Inner.apply(s)
 	s.onceKey = ""
 	if stored, ok := result.(*Appended); ok && !stored.Duplicate {
-		record := encodeOnce(stored, c.Note)
+		once := records.Once{BaseOffset: stored.BaseOffset, Position: stored.Position, Time: stored.Time, Note: c.Note}
+		record := once.Encode()
 		s.Records.put(c.Key, record)
 		s.mixBytes(c.Key)
 		s.mix(uint64(checksum(record)), uint64(len(record)))
@@ -86,33 +87,14 @@ func (s *applyContext) done() (*Appended, bool) {
 	return &before, true
 }
 
-const (
-	onceVersion = 1
-	onceBytes   = 1 + 8 + 8 + 8
-)
-
-// encodeOnce writes a record: version (1), base offset (8), position (8), log time (8), note.
-func encodeOnce(at *Appended, note []byte) []byte {
-	le := binary.LittleEndian
-	b := append(make([]byte, 0, onceBytes+len(note)), onceVersion)
-	b = le.AppendUint64(b, uint64(at.BaseOffset))
-	b = le.AppendUint64(b, uint64(at.Position))
-	b = le.AppendUint64(b, uint64(at.Time))
-	return append(b, note...)
-}
-
 // ReadOnce decodes the record of an idempotency key: the location of the append, and the note.
 func ReadOnce(record []byte) (Appended, []byte, error) {
-	if len(record) < onceBytes || record[0] != onceVersion {
+	once, ok := records.DecodeOnce(record)
+	if !ok {
 		return Appended{}, nil, fmt.Errorf("invalid idempotency record of %d bytes: %w", len(record), ErrUndecodable)
 	}
-	le := binary.LittleEndian
-	at := Appended{
-		BaseOffset: message.Offset(le.Uint64(record[1:])), Position: message.Position(le.Uint64(record[9:])),
-		Time: int64(le.Uint64(record[17:])),
-	}
-	at.Delayed = at.BaseOffset < 0
-	return at, record[onceBytes:], nil
+	at := Appended{BaseOffset: once.BaseOffset, Position: once.Position, Time: once.Time, Delayed: once.BaseOffset < 0}
+	return at, once.Note, nil
 }
 
 func (c *Once) describe(d *Description, whole []byte, records bool) {

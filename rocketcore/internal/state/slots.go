@@ -1,10 +1,8 @@
 package state
 
 import (
-	"strconv"
-	"strings"
-
 	"github.com/duolog/duolog/internal/fields"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // Slots records the coordinator slots that are closed in this shard. It is empty until a slot moves from or to the
@@ -40,29 +38,8 @@ func (t *Slots) HoldsRecord(key string) bool {
 	if len(t.rows) == 0 {
 		return true
 	}
-	name, ok := slotName(key)
+	name, ok := records.SlotName(key)
 	return !ok || t.Holds(name)
-}
-
-// slotName returns the name that determines a coordinator record's slot, or false if the record belongs to the shard's
-// queues. Apply depends on it, so the result for an existing prefix must never change; see docs/format/coordinate.md.
-func slotName(key string) (string, bool) {
-	prefix, rest, _ := strings.Cut(key, "/")
-	switch prefix {
-	case "kafka.group", "kafka.transaction", "mqtt.session", "mqtt.subscriptions", "mqtt.progress":
-		return rest, true
-	case "kafka.pending", "rocketmq.locked": // a number precedes the name
-		_, name, ok := strings.Cut(rest, "/")
-		return name, ok
-	case "kafka.member":
-		length, names, _ := strings.Cut(rest, "/")
-		if n, err := strconv.Atoi(length); err == nil && n >= 0 && n <= len(names) {
-			return names[:n], true
-		}
-	case "rocketmq.kv", "rocketmq.closed":
-		return "rocketmq.kv", true
-	}
-	return "", false
 }
 
 // holdsStep reports whether a step changes no closed slot.
