@@ -67,8 +67,7 @@ func (c *tieredCluster) backUpByCommand(store *objectstore.Fault, hold time.Dura
 		Target: &backups.Bucket{Store: store}, Origin: backups.FromCommand, Time: time.Now(), Check: backups.CheckAuto,
 		Warn: func(message string) { c.Error(message) },
 		Nodes: []backups.Node{{Offer: func(ctx context.Context) (*backups.Offer, backups.Connection, error) {
-			offer, err := b.remote.offerHeld(ctx, hold, time.Time{})
-			return offer, localBackups{b}, err
+			return b.backups.LocalOffer(ctx, hold)
 		}}},
 	}
 	_, err := job.Run(c.Context())
@@ -110,16 +109,16 @@ func TestFailingScheduleKeepsLastBackupAndNoLeftovers(t *testing.T) {
 		busy := c.topic("busy", "retention.ms=-1")
 		for range 12 {
 			c.write(busy, "v")
-			bubble.Sleep(backupRequestRetry + 3*time.Second)
+			bubble.Sleep(backups.RequestRetry + 3*time.Second)
 		}
 		c.wantRows("duolog_remote_failure", `task="backup"`)
 		all := c.listBackups(store)
 		if err := c.verifyBackup(store, all[0]); err != nil || len(all) != 1 || countObjects(store, "data/") == 0 {
 			c.Errorf("%d backups and %d tiered objects are left: %v", len(all), countObjects(store, "data/"), err)
 		}
-		offer, err := c.nodes[0].offer(c.Context())
+		offer, err := c.nodes[0].backups.Copies.Offer(c.Context())
 		must.OK(c, err)
-		c.nodes[0].endCopies(c.Context(), offer.Logs)
+		c.nodes[0].backups.Copies.Release(c.Context(), offer.Logs)
 		last, err := (&backups.Bucket{Store: store}).Open(c.Context(), all[0])
 		must.OK(c, err)
 		limit := 5 // a lease, and the files that the latest attempt has replaced

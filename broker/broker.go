@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/loglimit"
@@ -57,6 +58,7 @@ type Broker struct {
 	calls     *rpc.Registry
 	shards    *shards
 	remote    *remote
+	backups   *backups.Server
 	fronts    *fronts
 	stats     *stats.Collector
 
@@ -190,12 +192,14 @@ func (b *Broker) open(ctx context.Context) error {
 	}
 	b.peers = newPeers(b)
 	b.calls = newCalls(b)
+	b.backups = &backups.Server{Copies: newCopies(b), Options: &b.opts, Current: b.now}
 	if b.peers != nil {
 		b.peers.open(b.listener(config.Controller))
 	}
 	if b.remote, err = openRemote(b); err != nil {
 		return err
 	}
+	b.backups.Tier = b.remote
 	b.health.setDegradedCheck(b.quorumProblem)
 	if b.peers != nil {
 		b.run(b.watchQuorum)
@@ -250,7 +254,8 @@ func (b *Broker) open(ctx context.Context) error {
 	if err := b.shards.start(ctx, meta.Image()); err != nil {
 		return err
 	}
-	if err := b.reconcileRestored(ctx); err != nil {
+	restored := backups.FirstStart{FS: b.opts.FS, DataDir: b.opts.DataDir, Log: b.log}
+	if err := restored.Reconcile(ctx, meta.Image(), *b.shards.open.Load()); err != nil {
 		return err
 	}
 	b.remote.start(ctx)
@@ -276,7 +281,7 @@ func (b *Broker) open(ctx context.Context) error {
 		if b.fronts, err = newFronts(b); err != nil {
 			return err
 		}
-		if err := b.finishRestore(ctx); err != nil {
+		if err := restored.Finish(ctx, b.fronts.service.Coordinators.SettleTransactions); err != nil {
 			return err
 		}
 	}

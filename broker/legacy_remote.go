@@ -13,7 +13,7 @@ func (r *remote) writeLegacyMarker(ctx context.Context, marker string) bool {
 		if first.Leader != r.b.id() || r.checkCandidate(ctx) != nil || len(r.NodesWith(ctx, marker)) > 0 {
 			return false
 		}
-		return tiering.WriteLegacyMarker(ctx, r.unguarded, r.history(), r.b.opts.Remote.DeleteDelay) == nil
+		return tiering.WriteLegacyMarker(ctx, r.unguarded, r.History(), r.b.opts.Remote.DeleteDelay) == nil
 	}
 	return false
 }

@@ -98,7 +98,6 @@ func newPeers(b *Broker) *peers {
 	p.mesh.Handle(serviceAddress, p.handleAddress)
 	p.mesh.Handle(serviceAnnounce, p.handleAnnounce)
 	p.mesh.Handle(serviceNodes, p.handleNodes)
-	p.mesh.Handle(serviceBackup, p.handleBackup)
 	p.mesh.Handle(serviceSecurity, p.handleSecurity)
 	return p
 }

@@ -36,7 +36,6 @@ type remote struct {
 	probed     atomic.Pointer[error]         // result of the last probe
 	swept      atomic.Pointer[tiering.Swept] // while this node runs the collector
 	sweepError atomic.Pointer[error]
-	lastBackup atomic.Pointer[backupStatus] // while this node runs the schedule
 	deleted    metrics.Counter
 }
 
@@ -84,8 +83,17 @@ func (r *remote) close() {
 	}
 }
 
-// history returns the cluster's history, or "" if it has none yet.
-func (r *remote) history() string {
+// Store returns nil if tiered storage is disabled.
+func (r *remote) Store() objectstore.Store { return r.store }
+
+// Bucket returns nil unless the store is a bucket.
+func (r *remote) Bucket() *s3.Store { return r.bucket }
+
+// Shared reports whether the store is known to be the cluster's.
+func (r *remote) Shared() bool { return r.shared.Load() }
+
+// History returns the cluster's history, or "" if it has none yet.
+func (r *remote) History() string {
 	if all := r.b.meta.Image().Histories(); len(all) > 0 {
 		return all[0]
 	}
@@ -101,7 +109,7 @@ func (r *remote) shardConfig(id image.ShardID) rocketcore.TierConfig {
 			if b := r.binding(); b.marker == "" || b.readOnly || !r.shared.Load() {
 				return ""
 			}
-			return tiering.ShardPrefix(r.history(), int32(id))
+			return tiering.ShardPrefix(r.History(), int32(id))
 		},
 	}
 }
@@ -151,7 +159,7 @@ func (r *remote) start(ctx context.Context) {
 	}
 	r.beginHistory(ctx)
 	r.b.run(func(ctx context.Context) {
-		for r.history() == "" {
+		for r.History() == "" {
 			select {
 			case <-ctx.Done():
 				return
@@ -164,7 +172,7 @@ func (r *remote) start(ctx context.Context) {
 }
 
 func (r *remote) beginHistory(ctx context.Context) {
-	if meta := r.b.meta; r.history() == "" && controller.Tiers(meta.Image()) {
+	if meta := r.b.meta; r.History() == "" && controller.Tiers(meta.Image()) {
 		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
 		_, _ = meta.Propose(ctx, &controller.BeginHistory{ID: meta.NewID()}) // the caller repeats it

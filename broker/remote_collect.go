@@ -20,7 +20,7 @@ func (r *remote) leaderTasks(id image.ShardID, store *rocketcore.Store) []func(c
 		if r.store != nil && first.ID == id {
 			return []func(context.Context){
 				func(ctx context.Context) { r.collect(ctx, store) },
-				func(ctx context.Context) { r.schedule(ctx, store) },
+				func(ctx context.Context) { r.b.backups.RunSchedule(ctx, store) },
 			}
 		}
 		break
@@ -28,9 +28,9 @@ func (r *remote) leaderTasks(id image.ShardID, store *rocketcore.Store) []func(c
 	return nil
 }
 
-// awaitHistory waits until the cluster has a history and this node has the cluster's store, and reports whether ctx is
+// AwaitHistory waits until the cluster has a history and this node has the cluster's store, and reports whether ctx is
 // still not done.
-func (r *remote) awaitHistory(ctx context.Context) bool {
+func (r *remote) AwaitHistory(ctx context.Context) bool {
 	for !r.shared.Load() && ctx.Err() == nil {
 		sleep(ctx, bindingPoll)
 	}
@@ -42,7 +42,7 @@ const sweepRetry = 10 * time.Second
 
 // collect sweeps the store until ctx is done. clock provides the cluster's time.
 func (r *remote) collect(ctx context.Context, clock *rocketcore.Store) {
-	if !r.awaitHistory(ctx) {
+	if !r.AwaitHistory(ctx) {
 		return
 	}
 	defer r.swept.Store(nil)
@@ -80,7 +80,7 @@ func (r *remote) sweep(ctx context.Context, c *tiering.Collector, now time.Time)
 	}
 	swept, err := c.Sweep(ctx, tiering.SweepOptions{
 		ReadOnly: o.ReadOnly, EraseDelay: eraseDelay, ClaimFor: claimFor,
-		Now: now, Schedule: r.scheduleState(), Sole: o.SoleHistory == c.Histories[0],
+		Now: now, Schedule: r.b.backups.Schedule(), Sole: o.SoleHistory == c.Histories[0],
 	})
 	if err != nil {
 		return err

@@ -31,16 +31,16 @@ type binding struct {
 }
 
 // identity returns the name by which operators refer to the cluster's store.
-func (r *remote) identity() string { return cmp.Or(r.b.meta.Image().Store(), r.history()) }
+func (r *remote) identity() string { return cmp.Or(r.b.meta.Image().Store(), r.History()) }
 
 func (r *remote) binding() binding {
 	img := r.b.meta.Image()
 	o := &r.b.now().Remote
 	b := binding{legacy: !controller.BindsStore(img), previous: img.Store(), readOnly: o.ReadOnly}
-	b.replace = !b.legacy && o.Replace != "" && o.Replace == cmp.Or(b.previous, r.history())
+	b.replace = !b.legacy && o.Replace != "" && o.Replace == cmp.Or(b.previous, r.History())
 	switch {
-	case b.legacy && r.history() != "":
-		b.marker = tiering.LegacyMarker(r.history())
+	case b.legacy && r.History() != "":
+		b.marker = tiering.LegacyMarker(r.History())
 	case b.previous != "" && !b.replace:
 		b.marker = tiering.Marker(b.previous)
 	}
@@ -76,7 +76,7 @@ func (r *remote) bind(ctx context.Context, b binding) error {
 	random := r.b.meta.NewID()
 	identity := hex.EncodeToString(random[8:])
 	marker := tiering.Marker(identity)
-	if err := r.unguarded.Put(ctx, marker, []byte(r.history()+"\n")); err != nil {
+	if err := r.unguarded.Put(ctx, marker, []byte(r.History()+"\n")); err != nil {
 		return err
 	}
 	discard := func() { _ = r.unguarded.Delete(ctx, []string{marker}) } // a marker that is not recorded has no effect

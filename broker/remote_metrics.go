@@ -59,7 +59,7 @@ func (r *remote) report(show metrics.Show) {
 	if meta == nil || r.b.serving.Load() == nil {
 		return
 	}
-	if history := r.history(); r.store != nil {
+	if history := r.History(); r.store != nil {
 		show(remoteInfo, 1, r.b.opts.RemoteLocation(), history)
 		show(remoteIdentity, 1, r.identity())
 	} else if history != "" { // other nodes have a store, or this one had
@@ -104,9 +104,9 @@ func (r *remote) report(show metrics.Show) {
 		show(remoteObjects, float64(swept.Objects))
 		show(remoteBytes, float64(swept.Bytes))
 	}
-	if backup := r.lastBackup.Load(); backup != nil {
-		failed("backup", &backup.err)
-		show(backupTime, float64(max(backup.last.Unix(), 0)))
+	if backup := r.b.backups.ScheduleStatus(); backup != nil {
+		failed("backup", &backup.Err)
+		show(backupTime, float64(max(backup.Last.Unix(), 0)))
 		show(backupInterval, r.b.now().Remote.BackupInterval.Seconds())
 	}
 	show(remoteFailing, float64(len(failures)))
@@ -116,7 +116,7 @@ func (r *remote) report(show metrics.Show) {
 }
 
 func (r *remote) reportProblems(show metrics.Show) {
-	if r.history() == "" {
+	if r.History() == "" {
 		return
 	}
 	for _, d := range r.damagedPartitions() {

@@ -115,7 +115,7 @@ func (r *remote) logProblems(ctx context.Context) {
 	var damaged []damagedPartition
 	var stopped []stoppedTopic
 	for sleep(ctx, r.b.opts.Remote.Interval) {
-		if r.history() == "" {
+		if r.History() == "" {
 			continue
 		}
 		knownDamaged, knownStopped := damaged, stopped

@@ -168,7 +168,7 @@ func (r *run) attempt(ctx context.Context, s *session) (*Result, error) {
 
 // copyLogs copies the unfinished logs, and reports whether all are finished.
 //
-// The metadata must be newer than every shard (see broker/backup.go), so it is only taken from the offer that completes
+// The metadata must be newer than every shard (see copies.go), so it is only taken from the offer that completes
 // the shards.
 func (r *run) copyLogs(ctx context.Context, s *session, m *Manifest) (complete bool, err error) {
 	complete = true

@@ -1,8 +1,3 @@
-// Package backups takes, verifies and reads backups, for both the commands and the schedule. docs/format/backup.md
-// specifies the layouts.
-//
-// A Job copies every log from the nodes to a Target, which is a Directory or a Bucket. It verifies each file as the
-// target has stored it, whether the file is new or reused, with the code that Contents.Verify runs later.
 package backups
 
 import (

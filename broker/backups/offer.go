@@ -249,12 +249,13 @@ func readAll(read readFunc, from, to int64) ([]byte, error) {
 	return data, nil
 }
 
-// pause waits for d or until ctx is done.
+// pause waits for d, and returns an error if ctx is done before or by then.
 func pause(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
 	select {
-	case <-time.After(d):
-		return nil
+	case <-timer.C:
 	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
+	return context.Cause(ctx)
 }
