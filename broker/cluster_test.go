@@ -110,7 +110,8 @@ func TestThreeNodes(t *testing.T) {
 		img := b.meta.Image()
 		store, _ := node{b}.Store(img.Slot("billing"))
 		progress := rocketcore.CommittedOffset{Queue: queue(topic, i), Offset: 1, LeaderEpoch: -1}
-		if err := store.Offsets().Commit(testContext(t), "billing", []rocketcore.CommittedOffset{progress}); err != nil {
+		if err := store.Offsets().Commit(testContext(t), "billing",
+			[]rocketcore.CommittedOffset{progress}); err != nil {
 			t.Errorf("node %d: %v", i+1, err)
 		}
 		if err := store.Barrier(testContext(t)); err != nil {

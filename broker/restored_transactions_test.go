@@ -79,8 +79,8 @@ func TestRestoreCompletesTransactions(t *testing.T) {
 		b = open(t, testOptions(fs))
 		store, _ := node{b}.Store(0)
 		open := 0
-		for _, producers := range store.Queues().Producers([]message.Queue{queue(topic, 0), queue(topic, 1), queue(topic, 2),
-			queue(topic, 3)}) {
+		queues := []message.Queue{queue(topic, 0), queue(topic, 1), queue(topic, 2), queue(topic, 3)}
+		for _, producers := range store.Queues().Producers(queues) {
 			for _, p := range producers {
 				if p.Transaction >= 0 {
 					open++

@@ -32,7 +32,8 @@ func TestPullsSeeCommittedMessages(t *testing.T) {
 	}
 	end := func(id int64, commit bool) {
 		t.Helper()
-		if errs, err := n.store.Transactions().End(t.Context(), rocketcore.TransactionEnd{ProducerID: id, Commit: commit},
+		if errs, err := n.store.Transactions().End(t.Context(),
+			rocketcore.TransactionEnd{ProducerID: id, Commit: commit},
 			[]message.Queue{q}); err != nil || errs[0] != nil {
 			t.Fatal(errs, err)
 		}

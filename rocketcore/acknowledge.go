@@ -24,14 +24,15 @@ const (
 // Acknowledge applies acknowledgements to a group's leased records. It returns one error per item (nil, ErrNotLeased or
 // ErrAcknowledged), and the offset below which all records are acknowledged. An expired lease can still be acknowledged
 // unless another member has acquired the record.
-func (x *Leases) Acknowledge(
+func (ls *Leases) Acknowledge(
 	ctx context.Context, group string, q message.Queue, items []Acknowledgement,
 ) ([]error, message.Offset, error) {
-	acked, err := runFor[*state.AcknowledgeResult](ctx, x.store, &state.Acknowledge{Group: group, Queue: q, Items: items})
+	cmd := &state.Acknowledge{Group: group, Queue: q, Items: items}
+	acked, err := runFor[*state.AcknowledgeResult](ctx, ls.log, cmd)
 	if err != nil {
 		return nil, 0, fmt.Errorf("acknowledge records of queue %s: %w", q, err)
 	}
-	x.store.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q},
+	ls.watches.notify(state.OffsetKey{Group: group, Queue: q},
 		slices.ContainsFunc(items, func(i Acknowledgement) bool { return i.Do != Accept }))
 	return acked.Errs, acked.Until, nil
 }
@@ -39,20 +40,20 @@ func (x *Leases) Acknowledge(
 // Move atomically appends a copy of a record to another queue of the shard, such as a dead-letter queue, and
 // acknowledges the group's lease. ErrNotLeased means that a member holds the record or that it is already acknowledged.
 // Other errors are those of Append.
-func (x *Leases) Move(
+func (ls *Leases) Move(
 	ctx context.Context, group string, q message.Queue, at message.Offset, to *Append,
 ) (Appended, error) {
 	part := [1]Part{{Batch: to.Batch, Attributes: to.Attributes, TagHash: to.TagHash, HasTagHash: to.HasTagHash}}
 	cmd := state.MoveLeased{Group: group, Queue: q, Offset: at}
-	if _, err := x.store.checkAppend(&Append{}, part[:], cmd.Bytes()); err != nil {
+	if _, err := ls.admission.checkAppend(&Append{}, part[:], cmd.Bytes()); err != nil {
 		return Appended{}, err
 	}
 	cmd.Append = to.command(&part[0])
-	stored, err := runFor[*Appended](ctx, x.store, &cmd)
+	stored, err := runFor[*Appended](ctx, ls.log, &cmd)
 	if err != nil {
 		return Appended{}, fmt.Errorf("move the record at offset %d of queue %s: %w", at, q, err)
 	}
-	x.store.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q}, false)
+	ls.watches.notify(state.OffsetKey{Group: group, Queue: q}, false)
 	return *stored, nil
 }
 
@@ -67,10 +68,10 @@ const (
 )
 
 // Seek moves a group's position in a queue that it consumes through leases.
-func (x *Leases) Seek(ctx context.Context, group string, q message.Queue, how SeekMode, to message.Offset) error {
-	if _, err := x.store.run(ctx, &state.SeekLeases{Group: group, Queue: q, Mode: how, To: to}); err != nil {
+func (ls *Leases) Seek(ctx context.Context, group string, q message.Queue, how SeekMode, to message.Offset) error {
+	if _, err := ls.log.run(ctx, &state.SeekLeases{Group: group, Queue: q, Mode: how, To: to}); err != nil {
 		return fmt.Errorf("seek group %q in queue %s: %w", group, q, err)
 	}
-	x.store.leaseWatches.notify(state.OffsetKey{Group: group, Queue: q}, true)
+	ls.watches.notify(state.OffsetKey{Group: group, Queue: q}, true)
 	return nil
 }

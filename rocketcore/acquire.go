@@ -120,17 +120,17 @@ type PendingAcquisition struct {
 	ticket  *raftlog.Ticket // nil if there is nothing to acquire
 	out     Acquired
 	release func()
-	store   *Store
+	leases  *Leases
 	name    holderName
 }
 
 // Acquire starts an acquisition. Errors: ErrBusy, the errors of Read, and ctx's error; Wait returns the log's errors.
-func (x *Leases) Acquire(ctx context.Context, a *Acquisition) (*PendingAcquisition, error) {
-	release, err := x.store.acquiring.enter(ctx, state.OffsetKey{Group: a.Group, Queue: a.Queue}, a.Try)
+func (ls *Leases) Acquire(ctx context.Context, a *Acquisition) (*PendingAcquisition, error) {
+	release, err := ls.acquiring.enter(ctx, state.OffsetKey{Group: a.Group, Queue: a.Queue}, a.Try)
 	if err != nil {
 		return nil, err
 	}
-	g := collector{store: x.store, ctx: ctx, Acquisition: a, cmd: state.Acquire{
+	g := collector{leases: ls, ctx: ctx, Acquisition: a, cmd: state.Acquire{
 		Group: a.Group, Queue: a.Queue, Holder: a.Holder, For: a.For.Milliseconds(), Attempt: a.Attempt,
 		Ordered:       a.Ordered,
 		MaxDeliveries: uint32(min(max(a.MaxDeliveries, 1), math.MaxInt32)), Limit: uint32(a.limit()),
@@ -144,7 +144,7 @@ func (x *Leases) Acquire(ctx context.Context, a *Acquisition) (*PendingAcquisiti
 		return &PendingAcquisition{out: g.out}, nil
 	}
 	name := holderName{key: state.OffsetKey{Group: a.Group, Queue: a.Queue}, holder: a.Holder, member: a.Member}
-	return &PendingAcquisition{ticket: x.store.propose(state.Propose(&g.cmd)), out: g.out, release: release, store: x.store,
+	return &PendingAcquisition{ticket: ls.log.propose(state.Propose(&g.cmd)), out: g.out, release: release, leases: ls,
 		name: name}, nil
 }
 
@@ -167,7 +167,7 @@ func (p *PendingAcquisition) Wait(ctx context.Context) (Acquired, error) {
 	p.out.Acknowledged = acquired.Acknowledged
 	p.name.records = acquired.Records
 	if len(acquired.Records) > 0 {
-		p.store.nameHolder(p.name)
+		p.leases.nameHolder(p.name)
 	}
 	return p.out, nil
 }
@@ -175,13 +175,13 @@ func (p *PendingAcquisition) Wait(ctx context.Context) (Acquired, error) {
 // collector selects the records for an acquisition.
 type collector struct {
 	*Acquisition
-	store *Store
-	ctx   context.Context
-	cmd   state.Acquire
-	out   Acquired
-	held  state.Held // empty unless the acquisition is ordered
-	taken int
-	full  bool
+	leases *Leases
+	ctx    context.Context
+	cmd    state.Acquire
+	out    Acquired
+	held   state.Held // empty unless the acquisition is ordered
+	taken  int
+	full   bool
 
 	added    int // offsets in cmd.New
 	withheld int // those of them that Take has withheld
@@ -231,7 +231,7 @@ func (g *collector) gather() error {
 // redeliveries lists the records that are available again, and reports whether new records may be acquired too. It also
 // sets the first offset that was never delivered.
 func (g *collector) redeliveries() (again []redelivery, fresh bool) {
-	m := g.store.machine
+	m := g.leases.machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	g.cmd.From, g.cmd.To = g.Begin, g.Begin
@@ -239,7 +239,7 @@ func (g *collector) redeliveries() (again []redelivery, fresh bool) {
 	if q == nil {
 		return nil, true
 	}
-	now, leases := g.store.Now(), &m.state.Leases
+	now, leases := g.leases.log.now(), &m.state.Leases
 	g.cmd.From = q.Next
 	g.cmd.To = q.Next
 	g.out.Acknowledged = leases.Acknowledged(q)
@@ -282,7 +282,7 @@ func (g *collector) redeliveries() (again []redelivery, fresh bool) {
 
 // readAgain reads a previously delivered record.
 func (g *collector) readAgain(l redelivery) error {
-	got, err := g.store.Read(g.ctx, g.Queue, l.at, ReadOptions{
+	got, err := g.leases.reads.Read(g.ctx, g.Queue, l.at, ReadOptions{
 		MaxBytes: acquireStepBytes, MinOne: true, MaxRecords: 1, Records: !g.Batches, Isolation: g.isolation(),
 		Loaded: g.Loaded,
 	})
@@ -297,7 +297,7 @@ func (g *collector) readAgain(l redelivery) error {
 	found := false
 	for i := range got.Batches {
 		f := &got.Batches[i]
-		err := g.store.Decoder().EachMessage(g.ctx, f, l.at,
+		err := g.leases.decoder.EachMessage(g.ctx, f, l.at,
 			func(r *message.Record, attributes *message.Attributes) bool {
 				if f.offset(r) != l.at {
 					return false
@@ -352,19 +352,19 @@ func (a *Acquisition) isolation() Isolation {
 
 // readNew reads records that were never delivered.
 func (g *collector) readNew() error {
-	b, err := g.store.Bounds(g.Queue)
+	b, err := g.leases.reads.Bounds(g.Queue)
 	if err != nil {
 		return err
 	}
 	g.cmd.From = max(g.cmd.From, b.Start)
-	capacity := g.limit() - g.store.leases(g.Group, g.Queue)
+	capacity := g.limit() - g.leases.count(g.Group, g.Queue)
 	end := b.Stable
 	if g.Uncommitted {
 		end = b.End
 	}
 	at, scanned := g.cmd.From, 0
 	for at < end && !g.full && scanned < acquireScanBytes {
-		got, err := g.store.Read(g.ctx, g.Queue, at, ReadOptions{
+		got, err := g.leases.reads.Read(g.ctx, g.Queue, at, ReadOptions{
 			MaxBytes: acquireStepBytes, MinOne: true, MaxRecords: g.Records - g.taken, Want: g.Want,
 			Records: !g.Batches, Isolation: g.isolation(), Loaded: g.Loaded,
 		})
@@ -397,7 +397,7 @@ func (g *collector) takeNew(got *ReadResult, from message.Offset, capacity *int)
 		if f.IsControl() {
 			continue
 		}
-		err := g.store.Decoder().EachMessage(g.ctx, f, from,
+		err := g.leases.decoder.EachMessage(g.ctx, f, from,
 			func(r *message.Record, attributes *message.Attributes) bool {
 				at := f.offset(r)
 				if *capacity <= 0 {
@@ -467,12 +467,12 @@ func (g *collector) addNew(at message.Offset, key state.NewKey) {
 	g.added++
 }
 
-// leases returns the number of a group's leases in a queue.
-func (s *Store) leases(group string, queue message.Queue) int {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	if q := s.machine.state.LeasedQueues.Get(state.OffsetKey{Group: group, Queue: queue}); q != nil {
-		return s.machine.state.Leases.Count(q)
+// count returns the number of a group's leases in a queue.
+func (ls *Leases) count(group string, queue message.Queue) int {
+	ls.machine.mu.RLock()
+	defer ls.machine.mu.RUnlock()
+	if q := ls.machine.state.LeasedQueues.Get(state.OffsetKey{Group: group, Queue: queue}); q != nil {
+		return ls.machine.state.Leases.Count(q)
 	}
 	return 0
 }

@@ -3,9 +3,7 @@ package rocketcore
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -74,12 +72,6 @@ type Pending struct {
 	times atomic.Pointer[appendTimes]
 }
 
-func (s *Store) pending(t *raftlog.Ticket, q message.Queue) *Pending {
-	p := &Pending{ticket: t, queue: q}
-	p.times.Store(&s.appendTimes)
-	return p
-}
-
 // Append proposes a batch to the log. Each queue stores batches in call order. Unless it is Inline, Append returns
 // immediately while less than Options.Log.ProposalBytes are in flight. Otherwise it blocks for at most
 // Options.AppendWait, so that the calling connection stops reading its socket.
@@ -92,7 +84,7 @@ func (s *Store) Append(a Append) *Pending {
 		return s.schedule(&a)
 	}
 	part := [1]Part{{a.Batch, a.Attributes, a.TagHash, a.HasTagHash, 0, 0}}
-	if _, err := s.checkAppend(&a, part[:], 0); err != nil {
+	if _, err := s.admission.checkAppend(&a, part[:], 0); err != nil {
 		return &Pending{queue: a.Queue, err: err}
 	}
 	cmd := a.command(&part[0])
@@ -121,7 +113,7 @@ func (s *Store) schedule(a *Append) *Pending {
 	if parts == nil {
 		parts = []Part{{a.Batch, a.Attributes, a.TagHash, a.HasTagHash, a.Due, a.IDHash}}
 	}
-	if _, err := s.checkAppend(a, parts, state.ScheduleHead(len(parts))); err != nil {
+	if _, err := s.admission.checkAppend(a, parts, state.ScheduleHead(len(parts))); err != nil {
 		return &Pending{queue: a.Queue, err: err}
 	}
 	cmd := state.Schedule{Parts: make([]state.ScheduledPart, len(parts))}
@@ -138,8 +130,8 @@ func (s *Store) schedule(a *Append) *Pending {
 
 // appendOnce proposes a command that has no effect if its idempotency key exists. The batches are copied.
 func (s *Store) appendOnce(a *Append, cmd state.Command) *Pending {
-	return s.pending(
-		s.propose(state.Propose(&state.Once{Key: a.Idempotency.Key, Note: a.Idempotency.Note, Inner: cmd})), a.Queue)
+	once := &state.Once{Key: a.Idempotency.Key, Note: a.Idempotency.Note, Inner: cmd}
+	return s.stats.pending(s.commitLog.propose(state.Propose(once)), a.Queue)
 }
 
 // command returns the log command for one batch of the append.
@@ -155,127 +147,13 @@ func (a *Append) command(p *Part) state.Append {
 	return cmd
 }
 
-// checkAppend runs the checks that are possible before proposing, and returns the number of records. size is the
-// command's overhead in addition to the appends.
-func (s *Store) checkAppend(a *Append, parts []Part, size int) (records int, err error) {
-	size += a.Idempotency.bytes()
-	for i := range parts {
-		if err := s.checkPart(&parts[i]); err != nil {
-			return 0, err
-		}
-		records += parts[i].Batch.Count()
-		size += state.AppendHead + len(parts[i].Attributes) + len(parts[i].Batch)
-	}
-	if len(parts) == 0 || records > message.MaxOrdinal {
-		return 0, fmt.Errorf("%d batches with %d records: %w", len(parts), records, ErrInvalidBatch)
-	}
-	if size > s.options.Log.CommandBytes {
-		return 0, fmt.Errorf("append of %d bytes exceeds the limit of %d: %w", size, s.options.Log.CommandBytes,
-			ErrTooLarge)
-	}
-	if err := s.admit(a.Queue, parts, size); err != nil {
-		return records, err
-	}
-	return records, a.Idempotency.check()
-}
-
-func (s *Store) checkPart(p *Part) error {
-	b := p.Batch
-	if len(b) < message.BatchHeaderBytes || len(b) > math.MaxInt32 || int(b.Length())+12 != len(b) {
-		return fmt.Errorf("%d bytes are not a complete batch: %w", len(b), ErrInvalidBatch)
-	}
-	if n := b.Count(); n <= 0 || n > message.MaxOrdinal || int(b.LastOffsetDelta()) != n-1 {
-		return fmt.Errorf("%d records, last offset delta %d: %w", n, b.LastOffsetDelta(), ErrInvalidBatch)
-	}
-	if b.IsControl() {
-		return fmt.Errorf("control batches cannot be appended directly: %w", ErrInvalidBatch)
-	}
-	if b.IsTransactional() && (b.ProducerID() < 0 || p.Due != 0) {
-		return fmt.Errorf("transactional batch has no producer ID or has a due time: %w", ErrInvalidBatch)
-	}
-	if b.ProducerID() >= 0 && (b.BaseSequence() < 0 || b.ProducerEpoch() < 0) {
-		return fmt.Errorf("batch of producer %d has no sequence number or epoch: %w", b.ProducerID(), ErrInvalidBatch)
-	}
-	if p.Due != 0 {
-		return s.checkDue(p.Due)
-	}
-	return nil
-}
-
-// checkDue checks a due time against the maximum delay.
-func (s *Store) checkDue(due int64) error {
-	limit, now := s.limits.Load().MaxDelay, s.Now()
-	// Allow one second between the caller's clock reading and this one.
-	if due <= now+(limit+time.Second).Milliseconds() {
-		return nil
-	}
-	ahead := min(due-now, math.MaxInt64/int64(time.Millisecond))
-	return &DelayError{Delay: (time.Duration(ahead) * time.Millisecond).Round(time.Second), Limit: limit}
-}
-
-// propose proposes a command to the log, waiting for capacity if necessary.
-func (s *Store) propose(c raftlog.Command) *raftlog.Ticket {
-	t, _ := s.proposeIf(c, func() error { return nil })
-	return t
-}
-
 // submit proposes a checked append. The disk may fill while it waits, so it has to be admitted again afterwards.
 func (s *Store) submit(c raftlog.Command, q message.Queue, parts []Part) *Pending {
-	t, err := s.proposeIf(c, func() error { return s.admit(q, parts, c.Size()) })
+	t, err := s.commitLog.proposeIf(c, func() error { return s.admission.admit(q, parts, c.Size()) })
 	if err != nil {
 		return &Pending{queue: q, err: err}
 	}
-	return s.pending(t, q)
-}
-
-// proposeIf is propose with a check that runs after each wait. It returns the check's error.
-func (s *Store) proposeIf(c raftlog.Command, check func() error) (*raftlog.Ticket, error) {
-	t := s.log.Propose(c)
-	for isFull(t) {
-		s.counters.slowed.Inc()
-		ctx, cancel := context.WithTimeout(s.ctx, s.options.AppendWait)
-		err := s.log.WaitCapacity(ctx)
-		cancel()
-		if err != nil {
-			return t, nil
-		}
-		if err := check(); err != nil {
-			return nil, err
-		}
-		t = s.log.Propose(c)
-	}
-	return t, nil
-}
-
-func isFull(t *raftlog.Ticket) bool {
-	select {
-	case <-t.Done():
-		_, err := t.Wait(context.Background())
-		return errors.Is(err, raftlog.ErrFull)
-	default:
-		return false
-	}
-}
-
-// run proposes a command and waits for its result.
-func (s *Store) run(ctx context.Context, c state.Command) (any, error) {
-	response, err := s.propose(state.Propose(c)).Wait(ctx)
-	return response, fromLog(err)
-}
-
-// await waits for the result of a command, which is of type T.
-func await[T any](ctx context.Context, t *raftlog.Ticket) (T, error) {
-	result, err := t.Wait(ctx)
-	typed, ok := result.(T)
-	if err == nil && !ok {
-		err = fmt.Errorf("unexpected result type %T: %w", result, ErrFailed)
-	}
-	return typed, fromLog(err)
-}
-
-// runFor is Store.run for a command whose result is of type T.
-func runFor[T any](ctx context.Context, s *Store, c state.Command) (T, error) {
-	return await[T](ctx, s.propose(state.Propose(c)))
+	return s.stats.pending(t, q)
 }
 
 // StoredInline reports whether Store.Append stored the batch on the calling goroutine. Wait then returns its

@@ -38,12 +38,12 @@ func (c *Change) CommitBaseline(group string, topic message.TopicID, partitions 
 }
 
 // Baselines returns a group's baselines, in order of topics.
-func (x *Offsets) Baselines(group string) []CommittedOffset { return x.store.groupRows(group, true) }
+func (o *Offsets) Baselines(group string) []CommittedOffset { return o.groupRows(group, true) }
 
 // GroupsWithState is like Groups, but includes the groups that have only baselines.
-func (x *Offsets) GroupsWithState() []string {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	st := x.store.machine.state
+func (o *Offsets) GroupsWithState() []string {
+	o.machine.mu.RLock()
+	defer o.machine.mu.RUnlock()
+	st := o.machine.state
 	return slices.DeleteFunc(st.Offsets.Groups(), func(group string) bool { return !st.Slots.Holds(group) })
 }

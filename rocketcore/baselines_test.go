@@ -63,7 +63,8 @@ func TestBaselineMovesWithSlotAndIsNoOffset(t *testing.T) {
 		source.Offsets().CommitLater(moving, Baseline(topic, 3))
 		must.OK(t, source.Offsets().Flush(ctx))
 		changes, _ := source.Records().Changes(0, 10)
-		if source.Offsets().Has(moving) || len(source.Offsets().OfGroup(moving))+len(source.Offsets().Groups())+len(changes) > 0 {
+		offsets := source.Offsets()
+		if offsets.Has(moving) || len(offsets.OfGroup(moving))+len(offsets.Groups())+len(changes) > 0 {
 			t.Errorf("the baseline shows: offsets %v, groups %v, changes %v", source.Offsets().OfGroup(moving),
 				source.Offsets().Groups(), changes)
 		}

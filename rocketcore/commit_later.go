@@ -28,45 +28,45 @@ type deferredCommits struct {
 // maxDeferredCommits is the number of buffered commits that triggers an early flush.
 const maxDeferredCommits = 16384
 
-func (l *deferredCommits) init() {
-	l.pending = newCoalesced(maxDeferredCommits)
-	l.full = notify.NewSignal()
-	l.flush = make(chan struct{}, 1)
-	l.restored = notify.NewSignal()
+func newDeferredCommits() *deferredCommits {
+	return &deferredCommits{
+		pending: newCoalesced(maxDeferredCommits), full: notify.NewSignal(), restored: notify.NewSignal(),
+		flush: make(chan struct{}, 1),
+	}
 }
 
 // CommitLater buffers an offset commit that needs no response. If the offset changed, it is stored within
 // Options.CommitInterval, batched with other commits; FlushOffsets stores it immediately. The commit is dropped if the
 // node loses leadership or crashes first, or if CommitOffsets would reject it.
-func (x *Offsets) CommitLater(group string, item CommittedOffset) {
-	if x.store.checkCommit(group, &item) != nil {
+func (o *Offsets) CommitLater(group string, item CommittedOffset) {
+	if o.checkCommit(group, &item) != nil {
 		return
 	}
-	x.store.deferred.mu.Lock()
-	defer x.store.deferred.mu.Unlock()
-	full := x.store.deferred.pending.put(commitOf(group, &item))
-	if full || x.store.deferred.pending.len() == 1 {
-		x.store.deferred.full.Notify()
+	o.deferred.mu.Lock()
+	defer o.deferred.mu.Unlock()
+	full := o.deferred.pending.put(commitOf(group, &item))
+	if full || o.deferred.pending.len() == 1 {
+		o.deferred.full.Notify()
 	}
 }
 
 // Flush stores the commits buffered by CommitLater. A flush that waits for the shard's leader blocks other
 // flushes until their ctx is done. The commits of closed slots stay buffered until the slot is opened, or until
 // WithdrawCommits; the error is ErrSlotMoved if a slot was closed during the flush.
-func (x *Offsets) Flush(ctx context.Context) (err error) {
-	paused := x.PauseFlushes(ctx, func() {
-		x.store.deferred.mu.Lock()
-		x.store.machine.mu.RLock()
-		slots := &x.store.machine.state.Slots
-		waiting := x.store.deferred.pending.withdraw(func(group string, _ message.Queue) bool { return !slots.Holds(group) })
-		commits := x.store.deferred.pending.take(x.store.machine.state.Offsets.Get)
-		x.store.machine.mu.RUnlock()
-		x.store.deferred.restore(waiting)
-		x.store.deferred.mu.Unlock()
-		if err = x.store.commit(ctx, commits); errors.Is(err, ErrSlotMoved) {
-			x.store.deferred.mu.Lock()
-			defer x.store.deferred.mu.Unlock()
-			x.store.deferred.restore(commits)
+func (o *Offsets) Flush(ctx context.Context) (err error) {
+	paused := o.PauseFlushes(ctx, func() {
+		o.deferred.mu.Lock()
+		o.machine.mu.RLock()
+		slots := &o.machine.state.Slots
+		waiting := o.deferred.pending.withdraw(func(group string, _ message.Queue) bool { return !slots.Holds(group) })
+		commits := o.deferred.pending.take(o.machine.state.Offsets.Get)
+		o.machine.mu.RUnlock()
+		o.deferred.restore(waiting)
+		o.deferred.mu.Unlock()
+		if err = o.commit(ctx, commits); errors.Is(err, ErrSlotMoved) {
+			o.deferred.mu.Lock()
+			defer o.deferred.mu.Unlock()
+			o.deferred.restore(commits)
 		}
 	})
 	return cmp.Or(paused, err)
@@ -88,11 +88,11 @@ func (l *deferredCommits) restore(commits []state.Commit) {
 }
 
 // PauseFlushes runs f while no other flush is in progress.
-func (x *Offsets) PauseFlushes(ctx context.Context, f func()) error {
+func (o *Offsets) PauseFlushes(ctx context.Context, f func()) error {
 	defer worktime.Pause(ctx).Resume()
 	select {
-	case x.store.deferred.flush <- struct{}{}:
-		defer func() { <-x.store.deferred.flush }()
+	case o.deferred.flush <- struct{}{}:
+		defer func() { <-o.deferred.flush }()
 	case <-ctx.Done():
 		return fmt.Errorf("commit offsets: %w", context.Cause(ctx))
 	}
@@ -107,10 +107,10 @@ type BufferedCommit struct {
 }
 
 // WithdrawCommits removes the selected commits from the buffer, and returns them.
-func (x *Offsets) WithdrawCommits(selected func(group string, q message.Queue) bool) (commits []BufferedCommit) {
-	x.store.deferred.mu.Lock()
-	defer x.store.deferred.mu.Unlock()
-	for _, c := range x.store.deferred.pending.withdraw(selected) {
+func (o *Offsets) WithdrawCommits(selected func(group string, q message.Queue) bool) (commits []BufferedCommit) {
+	o.deferred.mu.Lock()
+	defer o.deferred.mu.Unlock()
+	for _, c := range o.deferred.pending.withdraw(selected) {
 		commits = append(commits, BufferedCommit{c.Group, CommittedOffset{
 			Queue: c.Queue, Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata, Rewind: c.Rewind,
 			FromLeases: c.FromLeases,
@@ -119,41 +119,41 @@ func (x *Offsets) WithdrawCommits(selected func(group string, q message.Queue) b
 	return commits
 }
 
-// flushDeferred is the goroutine that stores buffered commits: one interval after the first commit, or immediately when
+// flushLoop is the goroutine that stores buffered commits: one interval after the first commit, or immediately when
 // the buffer is full.
-func (s *Store) flushDeferred() {
-	timer := time.NewTimer(s.options.CommitInterval)
+func (o *Offsets) flushLoop(ctx context.Context) {
+	timer := time.NewTimer(o.options.CommitInterval)
 	timer.Stop()
 	defer timer.Stop()
 	for {
 		select {
-		case <-s.ctx.Done():
+		case <-ctx.Done():
 			return
-		case <-s.deferred.full:
-			s.deferred.mu.Lock()
-			many := s.deferred.pending.len() >= maxDeferredCommits
-			s.deferred.mu.Unlock()
+		case <-o.deferred.full:
+			o.deferred.mu.Lock()
+			many := o.deferred.pending.len() >= maxDeferredCommits
+			o.deferred.mu.Unlock()
 			if !many {
-				timer.Reset(s.options.CommitInterval)
+				timer.Reset(o.options.CommitInterval)
 				continue
 			}
-		case <-s.deferred.restored:
-			timer.Reset(s.options.CommitInterval)
+		case <-o.deferred.restored:
+			timer.Reset(o.options.CommitInterval)
 			continue
 		case <-timer.C:
 		}
-		if err := s.Offsets().Flush(s.ctx); err != nil && s.ctx.Err() == nil && !errors.Is(err, ErrSlotMoved) {
-			s.logger.Warn("cannot store one-way offset commits", "err", err)
+		if err := o.Flush(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, ErrSlotMoved) {
+			o.logger.Warn("cannot store one-way offset commits", "err", err)
 		}
 	}
 }
 
-// dropDeferred drops the buffered commits of keys for which a newer offset is about to be stored.
-func (s *Store) dropDeferred(keys []state.OffsetKey) {
-	s.deferred.mu.Lock()
-	defer s.deferred.mu.Unlock()
+// drop removes the buffered commits of keys for which a newer offset is about to be stored.
+func (l *deferredCommits) drop(keys []state.OffsetKey) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for _, k := range keys {
-		s.deferred.pending.drop(k)
+		l.pending.drop(k)
 	}
 }
 

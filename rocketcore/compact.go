@@ -275,7 +275,7 @@ func (s *Store) isDue(v *view, u *uncompacted, p *RetentionPolicy, now int64, d 
 	if err := s.follow(v, u, p); err != nil {
 		return false, err
 	}
-	level, limit := s.space().State().Level, v.stable
+	level, limit := s.options.Log.Space.State().Level, v.stable
 	if level == diskspace.Normal {
 		limit = min(limit, u.closed)
 	}
@@ -378,7 +378,7 @@ func (s *Store) compactQueue(ctx context.Context, d *dueQueue) error {
 		return err
 	}
 	defer thread.end()
-	disk := s.space().Refresh()
+	disk := s.options.Log.Space.Refresh()
 	thread.urgent, thread.free = disk.Level >= diskspace.Full, disk.Free
 	err = s.compactWithinSpace(ctx, thread, *d)
 	s.releaseReplaced(ctx)
@@ -403,7 +403,7 @@ func (s *Store) compactRange(
 	}
 	round, err := cleaner.Scan(ctx, source, cleaner.Options{
 		From: int64(v.start), Now: now, DeleteRetention: d.policy.DeleteRetention.Milliseconds(), Memory: thread.memory,
-		FS: s.space().Workspace(s.cfg.FS), Temporary: path.Join(s.cfg.Dir, compactionTemporary), Pay: thread.pay,
+		FS: s.options.Log.Space.Workspace(s.cfg.FS), Temporary: path.Join(s.cfg.Dir, compactionTemporary), Pay: thread.pay,
 	})
 	scanned = err == nil
 	if scanned {

@@ -86,7 +86,7 @@ func lacksSpace(err error) bool {
 // returned is therefore counted, and limited to half of the space that was free at level Critical. Packing needs the
 // rest.
 func (s *Store) mayContinue(t *cleanerThread) error {
-	disk, c := s.space().Refresh(), t.cleaner
+	disk, c := s.options.Log.Space.Refresh(), t.cleaner
 	c.mu.Lock()
 	c.debt = max(c.debt+t.free-disk.Free, 0)
 	if disk.Level < diskspace.Critical {
@@ -106,9 +106,9 @@ func (s *Store) mayContinue(t *cleanerThread) error {
 
 // releaseReplaced frees the log space that compaction has replaced, if disk space is low.
 func (s *Store) releaseReplaced(ctx context.Context) {
-	for more := s.space().Refresh().Level > diskspace.Normal; more && ctx.Err() == nil; {
-		more, _ = s.reclaim(ctx) // Relieve reports the same errors
-		more = more && s.space().State().Level >= diskspace.Critical
+	for more := s.options.Log.Space.Refresh().Level > diskspace.Normal; more && ctx.Err() == nil; {
+		more, _ = s.space.reclaim(ctx) // Relieve reports the same errors
+		more = more && s.options.Log.Space.State().Level >= diskspace.Critical
 	}
 }
 
@@ -129,7 +129,7 @@ func (p *outputPieces) split(size, base int64) bool {
 		p.old = p.old[1:]
 		boundary = true
 	}
-	state := p.store.space().State()
+	state := p.store.options.Log.Space.State()
 	if limit := state.PieceBytes(); size <= limit && p.covered < limit {
 		return false
 	}
@@ -145,7 +145,7 @@ func (p *outputPieces) split(size, base int64) bool {
 // sealed frees the log space that the last piece has replaced, if disk space is low.
 func (p *outputPieces) sealed(ctx context.Context) error {
 	s := p.store
-	if s.space().Refresh().Level == diskspace.Normal {
+	if s.options.Log.Space.Refresh().Level == diskspace.Normal {
 		return nil
 	}
 	if err := s.noteFiles(p.view); err != nil {

@@ -71,7 +71,8 @@ func TestConcurrentUse(t *testing.T) {
 		_, cancel := s.Arrivals(all[i%queues], 1<<40, ReadUncommitted)
 		defer cancel()
 		extra := testQueue(2, int32(i%3))
-		return errors.Join(s.Queues().Open(stop, []message.Queue{extra}), s.Queues().Delete(stop, []message.Queue{extra}))
+		return errors.Join(s.Queues().Open(stop, []message.Queue{extra}),
+			s.Queues().Delete(stop, []message.Queue{extra}))
 	})
 	writers.Wait()
 	readers.Wait()

@@ -9,6 +9,18 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
+// Records holds the records of a shard's coordinators: values by key, which the shard does not interpret.
+type Records struct {
+	machine   *machine
+	log       *commitLog
+	admission *admission
+	options   *Options
+	deferred  *deferredCommits // of Offsets; a Change supersedes buffered commits
+}
+
+// Records returns the records of the shard's coordinators.
+func (s *Store) Records() *Records { return s.records }
+
 // Change is a coordinator's update: its own records, which are opaque to the shard, and committed offsets of groups. It
 // is applied atomically, with its steps in call order.
 type Change struct {
@@ -114,23 +126,23 @@ func (c *Change) Each(yield func(key string, value []byte)) error {
 
 // Write stores a change and returns when it is committed. Errors: ErrNotLeader if the epoch has changed,
 // ErrSlotMoved, ErrTooLarge if the change exceeds a limit, and the log's errors.
-func (x *Records) Write(ctx context.Context, c *Change) error {
+func (r *Records) Write(ctx context.Context, c *Change) error {
 	if c.err != nil {
 		return c.err
 	}
-	if len(c.body) > x.store.options.Log.CommandBytes {
+	if len(c.body) > r.options.Log.CommandBytes {
 		return fmt.Errorf("coordinator change of %d bytes exceeds the limit of %d: %w", len(c.body),
-			x.store.options.Log.CommandBytes, ErrTooLarge)
+			r.options.Log.CommandBytes, ErrTooLarge)
 	}
 	// Offset commits arrive continuously, so they must not use up the reserve that deleting data needs.
-	if err := x.store.admitToReserve(); err != nil && c.steps > 0 && len(c.commits) == c.steps {
+	if err := r.admission.admitToReserve(); err != nil && c.steps > 0 && len(c.commits) == c.steps {
 		return fmt.Errorf("commit offsets: %w", err)
 	}
-	x.store.dropDeferred(c.commits)
+	r.deferred.drop(c.commits)
 	proposal := c.proposal()
-	t, err := x.store.propose(proposal), error(nil)
+	t, err := r.log.propose(proposal), error(nil)
 	if c.term == 0 {
-		err = x.store.waitOrForward(ctx, t, proposal)
+		err = r.log.waitOrForward(ctx, t, proposal)
 	} else { // bound to a term: do not retry
 		_, err = t.Wait(ctx)
 		err = fromLog(err)
@@ -145,14 +157,14 @@ func (x *Records) Write(ctx context.Context, c *Change) error {
 // Later proposals follow the change in the log and, if bound to the same term, take effect only if the change does. The
 // change becomes durable together with the next proposal, or after a short delay. The returned error means that the
 // change was rejected; the Coordination reports other errors.
-func (x *Records) WriteLater(c *Change) (*Coordination, error) {
+func (r *Records) WriteLater(c *Change) (*Coordination, error) {
 	if c.err != nil {
 		return nil, c.err
 	}
-	x.store.dropDeferred(c.commits)
+	r.deferred.drop(c.commits)
 	proposal := c.proposal()
 	proposal.Lazy = true
-	t := x.store.log.Propose(proposal)
+	t := r.log.raft.Propose(proposal)
 	if err := t.Rejected(); err != nil {
 		return nil, fmt.Errorf("store coordinator change: %w", fromLog(err))
 	}
@@ -172,36 +184,36 @@ func (c *Coordination) Err() error {
 }
 
 // WaitCapacity waits until the log accepts proposals, for at most Options.AppendWait.
-func (x *Records) WaitCapacity(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, x.store.options.AppendWait)
+func (r *Records) WaitCapacity(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, r.options.AppendWait)
 	defer cancel()
-	_ = x.store.log.WaitCapacity(ctx) // the next proposal reports any error
+	_ = r.log.raft.WaitCapacity(ctx) // the next proposal reports any error
 }
 
 // Get returns a coordinator's record. The caller must not modify it.
-func (x *Records) Get(key string) ([]byte, bool) {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	return x.store.machine.state.Records.Get(key)
+func (r *Records) Get(key string) ([]byte, bool) {
+	r.machine.mu.RLock()
+	defer r.machine.mu.RUnlock()
+	return r.machine.state.Records.Get(key)
 }
 
 // Number returns the number of the GroupChange that last set a coordinator's record, or 0 if an older node wrote
 // the record.
-func (x *Records) Number(key string) int64 {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	return x.store.machine.state.Numbers.Of(key)
+func (r *Records) Number(key string) int64 {
+	r.machine.mu.RLock()
+	defer r.machine.mu.RUnlock()
+	return r.machine.state.Numbers.Of(key)
 }
 
 // Each yields the coordinator records whose keys begin with prefix, in order, except those of closed slots. A record
 // that changes concurrently may be omitted or yielded with its new value.
-func (x *Records) Each(prefix string, yield func(key string, value []byte) error) error {
-	x.store.machine.mu.RLock()
-	keys := x.store.machine.state.Records.Keys(prefix)
-	slots := x.store.machine.state.Slots
-	x.store.machine.mu.RUnlock()
+func (r *Records) Each(prefix string, yield func(key string, value []byte) error) error {
+	r.machine.mu.RLock()
+	keys := r.machine.state.Records.Keys(prefix)
+	slots := r.machine.state.Slots
+	r.machine.mu.RUnlock()
 	for _, key := range keys {
-		if value, ok := x.Get(key); ok && slots.HoldsRecord(key) {
+		if value, ok := r.Get(key); ok && slots.HoldsRecord(key) {
 			if err := yield(key, value); err != nil {
 				return err
 			}

@@ -44,30 +44,30 @@ type DelayedOptions struct {
 const maxDelayedList = 1000
 
 // List lists delayed batches in order of due time. It scans every delayed batch in the time range.
-func (x *Timers) List(ctx context.Context, o DelayedOptions) ([]Delayed, error) {
+func (t *Timers) List(ctx context.Context, o DelayedOptions) ([]Delayed, error) {
 	if o.Limit <= 0 || o.Limit > maxDelayedList {
 		o.Limit = maxDelayedList
 	}
 	o.Until = cmp.Or(o.Until, math.MaxInt64)
-	wanted := x.store.machine.ids(o.Queues)
+	wanted := t.machine.ids(o.Queues)
 	if len(o.Queues) == 0 {
-		wanted, _ = x.store.machine.queuesByID()
-		moving, _ := x.store.Moves().Active()
+		wanted, _ = t.machine.queuesByID()
+		moving, _ := t.machine.activeMoves()
 		maps.DeleteFunc(wanted, func(_ uint64, k message.Queue) bool { return moving[k].Arriving() })
 	}
 	after := o.After.key()
-	for _, k := range []state.HiddenKey{x.store.timerFloor(), {Due: o.From - 1, At: math.MaxUint64}} {
+	for _, k := range []state.HiddenKey{t.machine.timerFloor(), {Due: o.From - 1, At: math.MaxUint64}} {
 		if k.Compare(after) > 0 {
 			after = k
 		}
 	}
 	g := wheel.NewGather(o.Limit, state.HiddenKey{Due: o.Until, At: math.MaxUint64})
 	o.StoredUntil = cmp.Or(o.StoredUntil, math.MaxInt64)
-	err := x.store.eachHidden(ctx, x.store.sequenceAt(o.StoredAfter.Index()), after, func(r *index.Hidden) bool {
+	err := t.machine.eachHidden(ctx, t.reads.sequenceAt(o.StoredAfter.Index()), after, func(r *index.Hidden) bool {
 		if at := message.Position(r.At); at <= o.StoredAfter || at > o.StoredUntil {
 			return g.Wants(r)
 		}
-		if _, ok := wanted[r.Queue]; !ok || o.IDHash != nil && r.IDHash != *o.IDHash || !x.store.isPending(r.Key()) {
+		if _, ok := wanted[r.Queue]; !ok || o.IDHash != nil && r.IDHash != *o.IDHash || !t.machine.isPending(r.Key()) {
 			return g.Wants(r)
 		}
 		return g.Add(r)
@@ -86,18 +86,18 @@ func (x *Timers) List(ctx context.Context, o DelayedOptions) ([]Delayed, error) 
 
 func (d *Delayed) key() state.HiddenKey { return state.HiddenKey{Due: d.Due, At: uint64(d.Position)} }
 
-func (s *Store) isPending(k state.HiddenKey) bool {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	return s.machine.state.Scheduled.Waits(k)
+func (m *machine) isPending(k state.HiddenKey) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.state.Scheduled.Waits(k)
 }
 
 // eachHidden visits the hidden batches with keys above after, segment by segment from the given one; see
 // index.Leaf.EachHidden.
-func (s *Store) eachHidden(
+func (m *machine) eachHidden(
 	ctx context.Context, segment uint64, after state.HiddenKey, visit func(*index.Hidden) bool,
 ) error {
-	for _, l := range s.machine.index.Leaves() {
+	for _, l := range m.index.Leaves() {
 		if l.Sequence() < segment {
 			continue
 		}
@@ -116,31 +116,33 @@ func (s *Store) eachHidden(
 }
 
 // Pending is the number of batches that wait for their due time, in all queues.
-func (x *Timers) Pending() int64 {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	return x.store.machine.state.Scheduled.Waiting()
+func (t *Timers) Pending() int64 { return t.machine.pendingDelayed() }
+
+func (m *machine) pendingDelayed() int64 {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.state.Scheduled.Waiting()
 }
 
 // Totals returns the number of delayed batches stored and delivered since the node started, including those
 // replayed from the log at startup.
-func (x *Timers) Totals() (stored, delivered int64) {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	return x.store.machine.delayedIn, x.store.machine.delayedOut
+func (t *Timers) Totals() (stored, delivered int64) {
+	t.machine.mu.RLock()
+	defer t.machine.mu.RUnlock()
+	return t.machine.delayedIn, t.machine.delayedOut
 }
 
 // DeliveredUntil returns the due time in ms up to which all batches were delivered, or 0 if none was.
-func (x *Timers) DeliveredUntil() int64 { return x.store.timerFloor().Due }
+func (t *Timers) DeliveredUntil() int64 { return t.machine.timerFloor().Due }
 
 // Read reads a batch that Delayed listed. Its BaseOffset is -1. Errors: ErrNotFound if the batch was delivered
 // and then deleted, ErrCorrupt.
-func (x *Timers) Read(ctx context.Context, d Delayed) (Found, error) {
-	v, err := x.store.machine.view(d.Queue)
+func (t *Timers) Read(ctx context.Context, d Delayed) (Found, error) {
+	v, err := t.machine.view(d.Queue)
 	if err != nil {
 		return Found{}, err
 	}
-	leaf, ok := x.store.machine.index.LeafAt(d.Position.Index())
+	leaf, ok := t.machine.index.LeafAt(d.Position.Index())
 	if !ok || v.id != d.row.Queue {
 		return Found{}, fmt.Errorf("delayed batch %s: %w", d.Position, ErrNotFound)
 	}
@@ -149,7 +151,7 @@ func (x *Timers) Read(ctx context.Context, d Delayed) (Found, error) {
 		Ordinal: d.Position.Ordinal(),
 		MaxTime: d.Due, Tag: d.row.Tag, HasTag: d.row.HasTag,
 	}}
-	return x.store.load(ctx, &v, p)
+	return t.reads.load(ctx, &v, p)
 }
 
 // RecallOutcome is the result of recalling a delayed batch.
@@ -167,17 +169,17 @@ const recallsPerCommand = 1024
 
 // Recall cancels the delivery of batches that Delayed listed, unless they were already delivered. It returns one
 // outcome per batch.
-func (x *Timers) Recall(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
-	return x.store.recall(ctx, list, false)
+func (t *Timers) Recall(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
+	return t.recall(ctx, list, false)
 }
 
 // DeliverNow delivers batches that Delayed listed before they are due. The outcome Recalled means that this call
 // delivered the batch.
-func (x *Timers) DeliverNow(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
-	return x.store.recall(ctx, list, true)
+func (t *Timers) DeliverNow(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
+	return t.recall(ctx, list, true)
 }
 
-func (s *Store) recall(ctx context.Context, list []Delayed, deliver bool) ([]RecallOutcome, error) {
+func (t *Timers) recall(ctx context.Context, list []Delayed, deliver bool) ([]RecallOutcome, error) {
 	out := make([]RecallOutcome, 0, len(list))
 	for part := range slices.Chunk(list, recallsPerCommand) {
 		rows := make([]wheel.Row, len(part))
@@ -185,12 +187,33 @@ func (s *Store) recall(ctx context.Context, list []Delayed, deliver bool) ([]Rec
 			rows[i] = part[i].row
 		}
 		c := state.Recall{Deliver: deliver}
-		c.Queues, c.Batches = s.hiddenBatches(rows, true)
-		outcomes, err := runFor[[]RecallOutcome](ctx, s, &c)
+		c.Queues, c.Batches = t.hiddenBatches(rows, true)
+		outcomes, err := runFor[[]RecallOutcome](ctx, t.log, &c)
 		if err != nil {
 			return out, fmt.Errorf("recall %d delayed batches: %w", len(list), err)
 		}
 		out = append(out, outcomes...)
 	}
 	return out, nil
+}
+
+// RecalledSince returns the distinct due times of a queue's batches that were recalled after a QueueSummary.Applied.
+// complete is false if this replica does not remember all of them.
+func (t *Timers) RecalledSince(q message.Queue, applied message.Position) (dues []int64, complete bool) {
+	t.machine.mu.RLock()
+	defer t.machine.mu.RUnlock()
+	known, recent := t.machine.state.Queues.Get(q), &t.machine.state.RecentRecalls
+	if known == nil || applied.Index() < max(recent.Since, t.machine.covered) {
+		return nil, false
+	}
+	for _, r := range slices.Backward(recent.List) {
+		if r.Entry <= applied.Index() {
+			break
+		}
+		if r.Queue == known.ID {
+			dues = append(dues, r.Due)
+		}
+	}
+	slices.Sort(dues)
+	return slices.Compact(dues), true
 }

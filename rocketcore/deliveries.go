@@ -6,8 +6,19 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/message"
 )
+
+// Stats counts the appends and deliveries of a replica since the node started. It is not replicated.
+type Stats struct {
+	machine     *machine
+	deliveries  deliveries
+	appendTimes appendTimes
+}
+
+// Stats returns the replica's append and delivery statistics.
+func (s *Store) Stats() *Stats { return s.stats }
 
 // deliveries counts the records sent to consumers since the node started. A front counts them when it responds, so
 // internal and repeated reads are not counted.
@@ -34,11 +45,11 @@ const maxDeliveries = 10_000
 const sweepInterval = time.Minute
 
 // CountDelivery counts records of a queue that were sent to a consumer. group may be "".
-func (x *Stats) CountDelivery(q message.Queue, group string, records int, bytes int) {
+func (s *Stats) CountDelivery(q message.Queue, group string, records int, bytes int) {
 	to := deliveryKey{q.Topic, group}
-	found, ok := x.store.deliveries.counts.Load(to)
+	found, ok := s.deliveries.counts.Load(to)
 	if !ok {
-		found = x.store.deliveries.add(to, x.store.localTopics)
+		found = s.deliveries.add(to, s.localTopics)
 	}
 	d := found.(*deliveryCounter)
 	d.records.Add(int64(records))
@@ -71,7 +82,7 @@ func (d *deliveries) add(to deliveryKey, holds func() map[message.TopicID]bool) 
 }
 
 // localTopics returns the topics that have queues in this shard.
-func (s *Store) localTopics() map[message.TopicID]bool {
+func (s *Stats) localTopics() map[message.TopicID]bool {
 	topics := map[message.TopicID]bool{}
 	for _, q := range s.machine.queueKeys() {
 		topics[q.Topic] = true
@@ -88,13 +99,20 @@ type Delivery struct {
 }
 
 // Deliveries lists the delivery counters in no particular order.
-func (x *Stats) Deliveries() iter.Seq[Delivery] {
+func (s *Stats) Deliveries() iter.Seq[Delivery] {
 	return func(yield func(Delivery) bool) {
-		for key, value := range x.store.deliveries.counts.Range {
+		for key, value := range s.deliveries.counts.Range {
 			to, d := key.(deliveryKey), value.(*deliveryCounter)
 			if !yield(Delivery{to.topic, to.group, d.records.Load(), d.bytes.Load()}) {
 				return
 			}
 		}
 	}
+}
+
+// pending returns the handle of a proposed append, whose latency is counted.
+func (s *Stats) pending(t *raftlog.Ticket, q message.Queue) *Pending {
+	p := &Pending{ticket: t, queue: q}
+	p.times.Store(&s.appendTimes)
+	return p
 }

@@ -10,6 +10,16 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
+// Transactions ends the transactions of Kafka producers in the queues of a shard. Package txn coordinates them.
+type Transactions struct {
+	machine *machine
+	log     *commitLog
+	slots   *Slots
+}
+
+// Transactions returns the Kafka transactions in the shard's queues.
+func (s *Store) Transactions() *Transactions { return s.transactions }
+
 // TransactionEnd is a request to commit or abort a Kafka producer's transaction.
 type TransactionEnd struct {
 	ProducerID       int64
@@ -31,12 +41,12 @@ const endsPerCommand = 1024
 //
 // Per-queue errors: ErrUnknownQueue, ErrInvalidProducerEpoch, ErrFencedCoordinator, ErrTooManyTransactions. Other
 // errors come from the log.
-func (x *Transactions) End(ctx context.Context, end TransactionEnd, queues []message.Queue) ([]error, error) {
+func (t *Transactions) End(ctx context.Context, end TransactionEnd, queues []message.Queue) ([]error, error) {
 	if end.ProducerID < 0 || end.ProducerEpoch < 0 {
 		return nil, fmt.Errorf("producer %d with epoch %d cannot have transactions: %w", end.ProducerID,
 			end.ProducerEpoch, ErrInvalidProducerEpoch)
 	}
-	term, leads := x.store.Slots().CoordinatorEpoch()
+	term, leads := t.slots.CoordinatorEpoch()
 	if !leads {
 		return nil, ErrNotLeader
 	}
@@ -51,7 +61,7 @@ func (x *Transactions) End(ctx context.Context, end TransactionEnd, queues []mes
 		for i, at := range remaining[:n] {
 			part[i] = queues[at]
 		}
-		ended, err := await[state.Ended](ctx, x.store.propose(x.store.endCommand(term, end, part)))
+		ended, err := await[state.Ended](ctx, t.log.propose(t.endCommand(term, end, part)))
 		if err != nil {
 			return nil, fmt.Errorf("end the transaction of producer %d: %w", end.ProducerID, err)
 		}
@@ -77,21 +87,21 @@ type PendingEnd struct {
 // EndLater is an asynchronous EndTransaction bound to a coordinator epoch. It covers the given queues that
 // belong to this shard, up to the limit of one command, and returns nil if there are none. Like the CoordinateLater
 // change that precedes it in the log, it is flushed when a caller waits for it.
-func (x *Transactions) EndLater(term uint64, end TransactionEnd, queues []message.Queue) *PendingEnd {
+func (t *Transactions) EndLater(term uint64, end TransactionEnd, queues []message.Queue) *PendingEnd {
 	var here []message.Queue
-	x.store.machine.mu.RLock()
+	t.machine.mu.RLock()
 	for _, q := range queues {
-		if len(here) < endsPerCommand && x.store.machine.state.Queues.Get(q) != nil {
+		if len(here) < endsPerCommand && t.machine.state.Queues.Get(q) != nil {
 			here = append(here, q)
 		}
 	}
-	x.store.machine.mu.RUnlock()
+	t.machine.mu.RUnlock()
 	if len(here) == 0 {
 		return nil
 	}
-	c := x.store.endCommand(term, end, here)
+	c := t.endCommand(term, end, here)
 	c.Lazy = true
-	return &PendingEnd{here, x.store.log.Propose(c)}
+	return &PendingEnd{here, t.log.raft.Propose(c)}
 }
 
 // Ended waits until the result is durable and returns the queues in which the transaction has ended.
@@ -109,25 +119,25 @@ func (e *PendingEnd) Ended(ctx context.Context) []message.Queue {
 	return ended
 }
 
-func (s *Store) endCommand(term uint64, end TransactionEnd, queues []message.Queue) raftlog.Command {
+func (t *Transactions) endCommand(term uint64, end TransactionEnd, queues []message.Queue) raftlog.Command {
 	c := state.EndTransaction{
 		Term: term, ProducerID: end.ProducerID, ProducerEpoch: end.ProducerEpoch,
 		CoordinatorEpoch: end.CoordinatorEpoch, Commit: end.Commit, Bumped: end.Bumped,
 		Queues: make([]state.EndedQueue, len(queues)),
 	}
-	marker := markerBatch(&end, s.Now())
-	s.machine.mu.RLock()
+	marker := markerBatch(&end, t.log.now())
+	t.machine.mu.RLock()
 	for i, q := range queues {
 		c.Queues[i] = state.EndedQueue{
 			Begun: -1, Marker: state.Append{Queue: q, HasTag: true, Keyless: true, Batch: marker},
 		}
-		if known := s.machine.state.Queues.Get(q); known != nil {
-			c.Queues[i].Begun, _ = s.machine.state.Producers.Transaction(state.ProducerKey{
+		if known := t.machine.state.Queues.Get(q); known != nil {
+			c.Queues[i].Begun, _ = t.machine.state.Producers.Transaction(state.ProducerKey{
 				Queue: known.ID, ID: end.ProducerID,
 			})
 		}
 	}
-	s.machine.mu.RUnlock()
+	t.machine.mu.RUnlock()
 	return state.Propose(&c)
 }
 
@@ -147,19 +157,19 @@ type Verification = state.Verification
 // belongs. If not, the caller must then query the coordinator and pass the result in Append.Verified, with checkedAt as
 // Verification.CheckedAt. A new leader first applies its log, because an earlier transaction end that was applied
 // afterwards would invalidate the verification. Errors are those of Barrier.
-func (x *Transactions) IsOpen(
+func (t *Transactions) IsOpen(
 	ctx context.Context, q message.Queue, producer int64, epoch int16,
 ) (open bool, checkedAt uint64, err error) {
-	if !x.store.log.Serving() {
-		if err := x.store.Barrier(ctx); err != nil {
+	if !t.log.raft.Serving() {
+		if err := t.log.barrier(ctx); err != nil {
 			return false, 0, err
 		}
 	}
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	if known := x.store.machine.state.Queues.Get(q); known != nil {
-		begun, current := x.store.machine.state.Producers.Transaction(state.ProducerKey{Queue: known.ID, ID: producer})
+	t.machine.mu.RLock()
+	defer t.machine.mu.RUnlock()
+	if known := t.machine.state.Queues.Get(q); known != nil {
+		begun, current := t.machine.state.Producers.Transaction(state.ProducerKey{Queue: known.ID, ID: producer})
 		open = begun >= 0 && current == epoch
 	}
-	return open, x.store.machine.state.Applied, nil
+	return open, t.machine.state.Applied, nil
 }

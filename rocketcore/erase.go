@@ -40,7 +40,7 @@ type ErasureStatus struct {
 // ErasureStatus returns the state of erasure on this replica.
 func (s *Store) ErasureStatus() ErasureStatus {
 	freed := s.freedBytes()
-	dead := max(s.Space().LogBytes()-s.retainedBytes(), 0)
+	dead := max(s.Space().LogBytes()-s.machine.retainedBytes(), 0)
 	e := &s.erasure
 	e.mu.Lock()
 	defer e.mu.Unlock()

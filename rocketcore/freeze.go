@@ -10,21 +10,21 @@ import (
 
 // SetFrozen freezes or thaws a queue. A frozen queue rejects new messages with ErrReadOnly, except those under a key
 // of records.MirrorLate. Its open transactions can still end, and its delayed messages are still delivered.
-func (x *Mirrors) SetFrozen(ctx context.Context, q message.Queue, frozen bool) error {
+func (ms *Mirrors) SetFrozen(ctx context.Context, q message.Queue, frozen bool) error {
 	c := &state.ControlMirror{Do: state.ThawQueue, Queue: q, Generation: 1}
 	if frozen {
 		c.Do = state.FreezeQueue
 	}
-	if _, err := x.store.propose(state.Propose(c)).Wait(ctx); err != nil {
+	if _, err := ms.log.propose(state.Propose(c)).Wait(ctx); err != nil {
 		return fmt.Errorf("freeze or thaw queue %s: %w", q, fromLog(err))
 	}
 	return nil
 }
 
 // IsFrozen reports whether a queue is frozen, as applied on this replica.
-func (x *Mirrors) IsFrozen(q message.Queue) bool {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	m := x.store.machine.state.Mirrors.Get(q)
+func (ms *Mirrors) IsFrozen(q message.Queue) bool {
+	ms.machine.mu.RLock()
+	defer ms.machine.mu.RUnlock()
+	m := ms.machine.state.Mirrors.Get(q)
 	return m != nil && m.Frozen
 }

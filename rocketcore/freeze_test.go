@@ -28,7 +28,8 @@ func TestFrozenQueueRejectsNewMessages(t *testing.T) {
 		s = openStore(t, testConfig(fs))
 		wantError(t, "append", appendUnder(""), ErrReadOnly)
 		wantError(t, "append under a key", appendUnder("retry"), ErrReadOnly)
-		_, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "a")}, Group: "g"}).Wait(t.Context())
+		_, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "a")}, Group: "g"}).
+			Wait(t.Context())
 		wantError(t, "prepare", err, ErrReadOnly)
 		must.OK(t, appendUnder(records.MirrorLate+"1"))
 		must.OK(t, s.Mirrors().SetFrozen(t.Context(), q, false))

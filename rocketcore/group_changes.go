@@ -77,21 +77,21 @@ func (r *recentChanges) from(number int64, limit int) (found []GroupChange) {
 
 // Changes returns at most limit group changes in order, starting at a number. The history is complete from the log
 // time since; for older changes, only the resulting state is available (GroupOffsets, States).
-func (x *Records) Changes(from int64, limit int) (changes []GroupChange, since int64) {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	return x.store.machine.recent.from(from, limit), x.store.machine.recent.since
+func (r *Records) Changes(from int64, limit int) (changes []GroupChange, since int64) {
+	r.machine.mu.RLock()
+	defer r.machine.mu.RUnlock()
+	return r.machine.recent.from(from, limit), r.machine.recent.since
 }
 
 // groupChanges is the pseudo queue ID under which waiters for group changes are registered.
 const groupChanges = math.MaxUint64
 
 // Watch is Watch for changes from a number on.
-func (x *Records) Watch(w *Watch, changed notify.Signal, from int64) {
-	w.machine = x.store.machine
+func (r *Records) Watch(w *Watch, changed notify.Signal, from int64) {
+	w.machine = r.machine
 	w.w.notify = changed
 	w.w.notified.Store(false)
-	if !x.store.machine.awaitChanges(&w.w, from) {
+	if !r.machine.awaitChanges(&w.w, from) {
 		w.w.signal()
 	}
 }

@@ -1,12 +1,9 @@
 package rocketcore
 
 import (
-	"context"
 	"errors"
 	"math/rand/v2"
 	"time"
-
-	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
 // housekeepingLoop is the goroutine that runs retention, frees segments and expires idle producers.
@@ -21,10 +18,10 @@ func (s *Store) housekeepingLoop() {
 		case <-s.ctx.Done():
 			return
 		case <-retention.c:
-			err = s.Space().Retain(s.ctx)
+			err = s.space.Retain(s.ctx)
 			retention.next()
-		case <-s.retainNow:
-			err = s.trimExpired(s.ctx)
+		case <-s.retention.wake:
+			err = s.retention.trimExpired(s.ctx)
 		case <-s.limitsChanged:
 			if now := s.limits.Load().RetentionInterval; now != retention.interval {
 				retention.stop()
@@ -33,7 +30,7 @@ func (s *Store) housekeepingLoop() {
 		case <-s.machine.space.Wanted:
 			err = s.reclaimer.Free()
 		case <-producers.c:
-			err = s.expireProducers(s.ctx)
+			err = s.queues.expireProducers(s.ctx)
 			producers.next()
 		}
 		if err != nil && s.ctx.Err() == nil && !errors.Is(err, ErrNotLeader) {
@@ -68,20 +65,4 @@ func (p *pulse) stop() {
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-}
-
-// expireProducers, on the leader, removes producers that have been idle for Options.ProducerExpiry of log time.
-func (s *Store) expireProducers(ctx context.Context) error {
-	if !s.log.IsLeader() {
-		return nil
-	}
-	before := s.log.LogTime() - s.options.ProducerExpiry.Milliseconds()
-	s.machine.mu.RLock()
-	oldest, ok := s.machine.state.Producers.Oldest()
-	s.machine.mu.RUnlock()
-	if !ok || oldest >= before {
-		return nil
-	}
-	_, err := s.run(ctx, &state.ExpireProducers{Before: before})
-	return err
 }

@@ -11,18 +11,12 @@ import (
 )
 
 // Leadership returns the term in which this replica believes it leads the shard. leads is false on a follower.
-func (s *Store) Leadership() (term uint64, leads bool) {
-	if !s.log.IsLeader() {
-		return 0, false
-	}
-	_, t := s.log.Leader()
-	return uint64(t), true
-}
+func (s *Store) Leadership() (term uint64, leads bool) { return s.commitLog.leadership() }
 
 // Lead calls f once for each term in which this replica serves as the shard's leader, never concurrently. The context
 // of f is canceled when that leadership is lost. Lead returns when ctx is done or the replica stops.
 func (s *Store) Lead(ctx context.Context, f func(ctx context.Context, term uint64)) {
-	s.log.Lead(ctx, func(ctx context.Context, term raftlog.Term) { f(ctx, uint64(term)) })
+	s.commitLog.lead(ctx, f)
 }
 
 // HasLeader reports whether this replica leads the shard or has recently heard from the leader, and its disk is not

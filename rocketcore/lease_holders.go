@@ -23,8 +23,8 @@ type holderName struct {
 
 // nameHolder records an acquisition. Each call also checks the two oldest entries, so memory stays proportional to the
 // in-flight records and every call is fast.
-func (s *Store) nameHolder(fresh holderName) {
-	n, m := &s.holders, s.machine
+func (ls *Leases) nameHolder(fresh holderName) {
+	n, m := &ls.names, ls.machine
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	m.mu.RLock()
@@ -53,16 +53,16 @@ type LeaseHolder struct {
 }
 
 // Holders lists the holders of a group's first maxCounted unacknowledged records in a queue, in offset order.
-func (x *Leases) Holders(group string, queue message.Queue) (holders []LeaseHolder) {
+func (ls *Leases) Holders(group string, queue message.Queue) (holders []LeaseHolder) {
 	k, names := state.OffsetKey{Group: group, Queue: queue}, map[uint64]string{}
-	x.store.holders.mu.Lock()
-	for i := range x.store.holders.all {
-		if h := &x.store.holders.all[i]; h.key == k {
+	ls.names.mu.Lock()
+	for i := range ls.names.all {
+		if h := &ls.names.all[i]; h.key == k {
 			names[h.holder] = h.member
 		}
 	}
-	x.store.holders.mu.Unlock()
-	m, now := x.store.machine, x.store.Now()
+	ls.names.mu.Unlock()
+	m, now := ls.machine, ls.log.now()
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	q := m.state.LeasedQueues.Get(k)

@@ -37,7 +37,7 @@ func TestLeaseHolders(t *testing.T) {
 			h[0].Records != 1 || h[0].DeliveryCount != 1 {
 			t.Errorf("the holders are %+v", h)
 		}
-		if n := len(s.holders.all); n > 2 {
+		if n := len(s.leases.names.all); n > 2 {
 			t.Errorf("%d names are remembered", n)
 		}
 	})

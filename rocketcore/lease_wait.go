@@ -25,12 +25,11 @@ const acquirePause = 20 * time.Millisecond
 
 // Watch adds the queue of an acquisition that returned no records. It reads Group, Queue, Begin, Ordered,
 // ByMessageGroup, Limit and Uncommitted.
-func (w *LeaseWaiter) Watch(l *Leases, a *Acquisition) {
-	s := l.store
+func (w *LeaseWaiter) Watch(ls *Leases, a *Acquisition) {
 	watch := &leaseWatch{}
 	w.watches = append(w.watches, watch)
-	if due := s.watchLeases(watch, w.changed, a); due > 0 {
-		left := time.Duration(due-s.Now()) * time.Millisecond
+	if due := ls.watch(watch, w.changed, a); due > 0 {
+		left := time.Duration(due-ls.log.now()) * time.Millisecond
 		if left <= 0 {
 			left = acquirePause
 		}
@@ -67,17 +66,17 @@ type leaseWatches struct {
 	all map[state.OffsetKey]map[*leaseWatch]struct{} // guarded by mu
 }
 
-// watchLeases notifies changed when a retry of an empty acquisition may find records. due is the earliest lease expiry
+// watch notifies changed when a retry of an empty acquisition may find records. due is the earliest lease expiry
 // by Store.Now, or 0 if there is none.
-func (s *Store) watchLeases(w *leaseWatch, changed notify.Signal, a *Acquisition) (due int64) {
+func (ls *Leases) watch(w *leaseWatch, changed notify.Signal, a *Acquisition) (due int64) {
 	w.key = state.OffsetKey{Group: a.Group, Queue: a.Queue}
 	w.signal = changed
-	w.watches = &s.leaseWatches
-	s.leaseWatches.add(w)
+	w.watches = &ls.watches
+	ls.watches.add(w)
 	next := a.Begin
 	closed := false
 	waits := false // closed: no new records; waits: for an acknowledgement
-	m, now := s.machine, s.Now()
+	m, now := ls.machine, ls.log.now()
 	m.mu.RLock()
 	if q := m.state.LeasedQueues.Get(w.key); q != nil {
 		leases := &m.state.Leases
@@ -94,9 +93,9 @@ func (s *Store) watchLeases(w *leaseWatch, changed notify.Signal, a *Acquisition
 	m.mu.RUnlock()
 	if !closed {
 		if !waits {
-			s.leaseWatches.unblock(w)
+			ls.watches.unblock(w)
 		}
-		s.Watch(&w.arrivals, changed, a.Queue, next, a.isolation())
+		ls.machine.watchQueue(&w.arrivals, changed, a.Queue, next, a.isolation())
 	}
 	return due
 }

@@ -10,6 +10,24 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
+// Leases hands out the records of a queue to competing members of a group, and tracks each record until it is
+// acknowledged. Share groups, POP consumers and shared MQTT subscriptions use it.
+type Leases struct {
+	machine   *machine
+	log       *commitLog
+	admission *admission
+	reads     *Store
+	decoder   *Decoder
+
+	// The fields below are not replicated.
+	acquiring acquisitions
+	watches   leaseWatches
+	names     holderNames
+}
+
+// Leases returns the records that group members have acquired.
+func (s *Store) Leases() *Leases { return s.leases }
+
 // LeaseProgress is a group's progress in a queue that it consumes through leases.
 type LeaseProgress struct {
 	Group string
@@ -30,8 +48,8 @@ type LeaseProgress struct {
 }
 
 // Progress returns a group's progress in a queue, or false if the group has never acquired records there.
-func (x *Leases) Progress(group string, q message.Queue) (LeaseProgress, bool) {
-	m, k := x.store.machine, state.OffsetKey{Group: group, Queue: q}
+func (ls *Leases) Progress(group string, q message.Queue) (LeaseProgress, bool) {
+	m, k := ls.machine, state.OffsetKey{Group: group, Queue: q}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if leased := m.state.LeasedQueues.Get(k); leased != nil {
@@ -42,8 +60,8 @@ func (x *Leases) Progress(group string, q message.Queue) (LeaseProgress, bool) {
 
 // DeliveryCount returns the delivery count of an unacknowledged record. open is false if the group has acknowledged or
 // never acquired the record.
-func (x *Leases) DeliveryCount(group string, q message.Queue, at message.Offset) (count int, open bool) {
-	m := x.store.machine
+func (ls *Leases) DeliveryCount(group string, q message.Queue, at message.Offset) (count int, open bool) {
+	m := ls.machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if leased := m.state.LeasedQueues.Get(state.OffsetKey{Group: group, Queue: q}); leased != nil {
@@ -55,8 +73,8 @@ func (x *Leases) DeliveryCount(group string, q message.Queue, at message.Offset)
 }
 
 // ListProgress lists the progress of a group, or of all groups if group is "", in no particular order.
-func (x *Leases) ListProgress(group string) (all []LeaseProgress) {
-	m, now := x.store.machine, x.store.Now()
+func (ls *Leases) ListProgress(group string) (all []LeaseProgress) {
+	m, now := ls.machine, ls.log.now()
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for k, q := range m.state.LeasedQueues.All() {
@@ -140,8 +158,8 @@ type OpenLease struct {
 }
 
 // ListOpen lists a group's unacknowledged records in a queue from offset first to last, in order.
-func (x *Leases) ListOpen(group string, q message.Queue, first, last message.Offset) (open []OpenLease) {
-	m := x.store.machine
+func (ls *Leases) ListOpen(group string, q message.Queue, first, last message.Offset) (open []OpenLease) {
+	m := ls.machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	leased := m.state.LeasedQueues.Get(state.OffsetKey{Group: group, Queue: q})

@@ -150,7 +150,7 @@ func (s *Store) resolveLocal(ctx context.Context, p message.Position) (f Found, 
 			f, err = s.HalfMessages().Read(ctx, h)
 			return f, ordinal, err
 		}
-	} else if s.isPending(row.Key()) {
+	} else if s.machine.isPending(row.Key()) {
 		f, err = s.Timers().Read(ctx, Delayed{
 			q, row.Due, message.Position(row.At), int(row.Count), int(row.Size), row.IDHash, row,
 		})

@@ -294,7 +294,7 @@ func (s *Store) openKeys() (err error) {
 		FS: s.cfg.FS, Dir: path.Join(s.cfg.Dir, "keys"), UID: s.cfg.UID,
 		CacheBytes: s.options.KeyCacheBytes, Files: s.options.KeyFiles, TableBytes: s.options.KeyTableBytes,
 		Feed: &s.machine.keys, Applied: s.machine.keysApplied, Segments: s.reader.Segments, Batches: s.eachBatch,
-		DiskFull: func() bool { return s.space().State().Level >= diskspace.Full },
+		DiskFull: func() bool { return s.options.Log.Space.State().Level >= diskspace.Full },
 		Metrics:  s.cfg.Metrics, Logger: s.logger,
 	})
 	return err

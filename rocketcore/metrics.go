@@ -149,10 +149,10 @@ func (t *appendTimes) add(d time.Duration) {
 }
 
 // AppendTimes returns the append latency histogram.
-func (x *Stats) AppendTimes() AppendTimes {
-	t := AppendTimes{Longest: time.Duration(x.store.appendTimes.longest.Load())}
+func (s *Stats) AppendTimes() AppendTimes {
+	t := AppendTimes{Longest: time.Duration(s.appendTimes.longest.Load())}
 	for i := range t.Counts {
-		t.Counts[i] = x.store.appendTimes.counts[i].Load()
+		t.Counts[i] = s.appendTimes.counts[i].Load()
 	}
 	return t
 }

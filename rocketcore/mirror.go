@@ -14,6 +14,16 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
+// Mirrors controls the queues of a shard that copy another log.
+type Mirrors struct {
+	machine   *machine
+	log       *commitLog
+	admission *admission
+}
+
+// Mirrors returns the shard's mirrored queues.
+func (s *Store) Mirrors() *Mirrors { return s.mirrors }
+
 // A mirror is a queue that copies another log with its offsets, and rejects all other writes with ErrReadOnly until it
 // is promoted. The queue's end is the only record of progress.
 
@@ -22,10 +32,10 @@ import (
 //
 // Per-queue errors: ErrNotEmpty; ErrStaleMirror if the queue has a higher generation or was promoted in this one. Other
 // errors come from the log.
-func (x *Mirrors) Begin(ctx context.Context, generation uint64, queues []message.Queue) ([]error, error) {
+func (ms *Mirrors) Begin(ctx context.Context, generation uint64, queues []message.Queue) ([]error, error) {
 	tickets := make([]*raftlog.Ticket, len(queues))
 	for i, q := range queues {
-		tickets[i] = x.store.propose(
+		tickets[i] = ms.log.propose(
 			state.Propose(&state.ControlMirror{Do: state.BeginMirror, Queue: q, Generation: generation}))
 	}
 	errs := make([]error, len(queues))
@@ -48,10 +58,10 @@ type MirrorState struct {
 }
 
 // State returns a queue's mirror state as applied on this replica. ok is false if it was never a mirror.
-func (x *Mirrors) State(q message.Queue) (_ MirrorState, ok bool) {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	st := x.store.machine.state
+func (ms *Mirrors) State(q message.Queue) (_ MirrorState, ok bool) {
+	ms.machine.mu.RLock()
+	defer ms.machine.mu.RUnlock()
+	st := ms.machine.state
 	m := st.Mirrors.Get(q)
 	if m == nil {
 		return MirrorState{}, false
@@ -90,7 +100,8 @@ type OpenTransaction struct {
 // only as Store.Append does. After an error they do nothing, and Wait returns the error; the caller then creates
 // another writer. It is not safe for concurrent use.
 type MirrorWriter struct {
-	store      *Store
+	log        *commitLog
+	admission  *admission
 	queue      message.Queue
 	generation uint64
 
@@ -105,10 +116,10 @@ type MirrorWriter struct {
 
 // Writer returns a writer that continues at the end of a mirror as applied on this replica. If that end is
 // outdated, its commands fail with ErrStaleMirror. Errors: ErrUnknownQueue, ErrStaleMirror.
-func (x *Mirrors) Writer(q message.Queue, generation uint64) (*MirrorWriter, error) {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	st := x.store.machine.state
+func (ms *Mirrors) Writer(q message.Queue, generation uint64) (*MirrorWriter, error) {
+	ms.machine.mu.RLock()
+	defer ms.machine.mu.RUnlock()
+	st := ms.machine.state
 	queue := st.Queues.Get(q)
 	m := st.Mirrors.Get(q)
 	switch {
@@ -118,7 +129,8 @@ func (x *Mirrors) Writer(q message.Queue, generation uint64) (*MirrorWriter, err
 		return nil, fmt.Errorf("queue %s: %w", q, ErrStaleMirror)
 	}
 	w := &MirrorWriter{
-		store: x.store, queue: q, generation: generation, end: queue.End, time: m.Time, open: map[int64]OpenTransaction{},
+		log: ms.log, admission: ms.admission, queue: q, generation: generation, end: queue.End, time: m.Time,
+		open: map[int64]OpenTransaction{},
 	}
 	for id, p := range st.Producers.OpenIn(queue) {
 		w.open[id] = OpenTransaction{id, p.Epoch, p.Begun}
@@ -178,9 +190,8 @@ func (w *MirrorWriter) append(b *MirrorBatch) {
 	if w.err != nil {
 		return
 	}
-	s := w.store
 	if b.Time > w.time {
-		w.time = max(w.time, min(b.Time, s.Now()))
+		w.time = max(w.time, min(b.Time, w.log.now()))
 	}
 	a := Append{Queue: w.queue, Keyless: b.Keyless || b.Batch.IsControl()}
 	cmd := state.Mirror{Append: a.command(
@@ -190,13 +201,13 @@ func (w *MirrorWriter) append(b *MirrorBatch) {
 		Due: b.Due, Prepared: b.Prepared,
 	}
 	size := cmd.Append.Bytes()
-	if size > s.options.Log.CommandBytes {
+	if size > w.admission.commandBytes {
 		w.err = fmt.Errorf("the batch at offset %d has %d bytes, the limit is %d: %w", w.end, size,
-			s.options.Log.CommandBytes, ErrTooLarge)
+			w.admission.commandBytes, ErrTooLarge)
 		return
 	}
 	part := []Part{{Batch: b.Batch, Attributes: b.Attributes}}
-	admit := func() error { return s.admit(w.queue, part, size) }
+	admit := func() error { return w.admission.admit(w.queue, part, size) }
 	if w.err = cmp.Or(admit(), w.follow(b.Batch, cmd.Append.Origin)); w.err != nil {
 		return
 	}
@@ -208,7 +219,7 @@ func (w *MirrorWriter) append(b *MirrorBatch) {
 
 func (w *MirrorWriter) propose(c raftlog.Command, admit func() error) {
 	var t *raftlog.Ticket
-	if t, w.err = w.store.proposeIf(c, admit); w.err != nil {
+	if t, w.err = w.log.proposeIf(c, admit); w.err != nil {
 		return
 	}
 	w.tickets = append(w.tickets, t)
@@ -245,7 +256,7 @@ func (w *MirrorWriter) follow(b message.Batch, o *state.Origin) error {
 func (w *MirrorWriter) AbortTransactions() []OpenTransaction {
 	open := w.Transactions()
 	for _, t := range open {
-		marker := markerBatch(&TransactionEnd{ProducerID: t.Producer, ProducerEpoch: t.Epoch}, w.store.Now())
+		marker := markerBatch(&TransactionEnd{ProducerID: t.Producer, ProducerEpoch: t.Epoch}, w.log.now())
 		w.append(&MirrorBatch{Batch: marker, HasTagHash: true, Epoch: -1})
 	}
 	return open
@@ -287,4 +298,11 @@ func (w *MirrorWriter) Wait(ctx context.Context) error {
 	clear(w.tickets)
 	w.tickets = w.tickets[:0]
 	return w.err
+}
+
+// Epochs returns the leader epochs of the records that a queue has copied from another log, and the offset at
+// which these records end.
+func (ms *Mirrors) Epochs(q message.Queue) ([]EpochStart, message.Offset) {
+	v, _ := ms.machine.view(q) // an unknown queue has none
+	return slices.Clone(v.epochs), v.mirrored
 }

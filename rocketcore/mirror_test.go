@@ -131,7 +131,8 @@ func TestMirrorFencesWriters(t *testing.T) {
 	wantError(t, "append", err, ErrReadOnly)
 	_, err = s.Append(Append{Queue: q, Batch: batchOf(1, "x"), Due: s.Now() + 1000}).Wait(ctx)
 	wantError(t, "schedule", err, ErrReadOnly)
-	_, err = s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "x")}, Group: "g"}).Wait(ctx)
+	_, err = s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "x")}, Group: "g"}).
+		Wait(ctx)
 	wantError(t, "prepare", err, ErrReadOnly)
 	errs, err = s.Transactions().End(ctx, TransactionEnd{ProducerID: 3, Commit: true}, []message.Queue{q})
 	must.OK(t, err)

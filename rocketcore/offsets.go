@@ -4,11 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"sync/atomic"
 
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
+
+// Offsets holds the committed offsets of the groups that a shard coordinates.
+type Offsets struct {
+	machine   *machine
+	log       *commitLog
+	admission *admission
+	options   *Options
+	limits    *atomic.Pointer[Limits]
+	logger    *slog.Logger
+	deferred  *deferredCommits
+}
+
+// Offsets returns the committed offsets of the shard's groups.
+func (s *Store) Offsets() *Offsets { return s.offsets }
 
 // CommittedOffset is a group's consumption position in a queue. The queue may belong to another shard: the shard that
 // owns the group stores the offset.
@@ -39,15 +55,15 @@ const commitsPerCommand = 1024
 
 // Commit stores a group's offsets and returns when the command is committed. Errors: ErrTooLarge if the metadata
 // or group name exceeds its limit, and the log's errors.
-func (x *Offsets) Commit(ctx context.Context, group string, items []CommittedOffset) error {
+func (o *Offsets) Commit(ctx context.Context, group string, items []CommittedOffset) error {
 	commits := make([]state.Commit, len(items))
 	for i := range items {
-		if err := x.store.checkCommit(group, &items[i]); err != nil {
+		if err := o.checkCommit(group, &items[i]); err != nil {
 			return err
 		}
 		commits[i] = commitOf(group, &items[i])
 	}
-	return x.store.commit(ctx, commits)
+	return o.commit(ctx, commits)
 }
 
 func commitOf(group string, p *CommittedOffset) state.Commit {
@@ -61,13 +77,13 @@ func commitOf(group string, p *CommittedOffset) state.Commit {
 	return c
 }
 
-func (s *Store) checkCommit(group string, p *CommittedOffset) error {
+func (o *Offsets) checkCommit(group string, p *CommittedOffset) error {
 	switch {
 	case len(group) > maxGroupBytes:
 		return fmt.Errorf("group name has %d bytes, the limit is %d: %w", len(group), maxGroupBytes, ErrTooLarge)
-	case len(p.Metadata) > s.limits.Load().MetadataBytes:
+	case len(p.Metadata) > o.limits.Load().MetadataBytes:
 		return fmt.Errorf("metadata of group %q has %d bytes, the limit is %d: %w", group, len(p.Metadata),
-			s.limits.Load().MetadataBytes, ErrTooLarge)
+			o.limits.Load().MetadataBytes, ErrTooLarge)
 	case p.Offset < 0:
 		return fmt.Errorf("group %q cannot commit negative offset %d: %w", group, p.Offset, ErrOffsetOutOfRange)
 	}
@@ -75,20 +91,20 @@ func (s *Store) checkCommit(group string, p *CommittedOffset) error {
 }
 
 // commit proposes all commits and then waits for them.
-func (s *Store) commit(ctx context.Context, commits []state.Commit) error {
-	if err := s.admitToReserve(); err != nil && len(commits) > 0 {
+func (o *Offsets) commit(ctx context.Context, commits []state.Commit) error {
+	if err := o.admission.admitToReserve(); err != nil && len(commits) > 0 {
 		return fmt.Errorf("commit offsets: %w", err)
 	}
 	var waits []func() error
 	for len(commits) > 0 {
 		n, bytes := 0, 0
-		for n < len(commits) && n < commitsPerCommand && bytes < s.options.Log.BundleBytes {
+		for n < len(commits) && n < commitsPerCommand && bytes < o.options.Log.BundleBytes {
 			bytes += len(commits[n].Group) + len(commits[n].Metadata) + 64
 			n++
 		}
 		c := state.Propose(&state.CommitOffsets{Commits: commits[:n]})
-		t := s.propose(c)
-		waits = append(waits, func() error { return s.waitOrForward(ctx, t, c) })
+		t := o.log.propose(c)
+		waits = append(waits, func() error { return o.log.waitOrForward(ctx, t, c) })
 		commits = commits[n:]
 	}
 	var errs []error
@@ -103,10 +119,10 @@ func (s *Store) commit(ctx context.Context, commits []state.Commit) error {
 
 // Get returns a group's committed offset in a queue as applied on this replica. It excludes commits that
 // CommitLater still buffers.
-func (x *Offsets) Get(group string, q message.Queue) (CommittedOffset, bool) {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	item, ok := x.store.machine.state.Offsets.Get(state.OffsetKey{Group: group, Queue: q})
+func (o *Offsets) Get(group string, q message.Queue) (CommittedOffset, bool) {
+	o.machine.mu.RLock()
+	defer o.machine.mu.RUnlock()
+	item, ok := o.machine.state.Offsets.Get(state.OffsetKey{Group: group, Queue: q})
 	return committedOffset(q, item), ok
 }
 
@@ -118,46 +134,47 @@ func committedOffset(q message.Queue, item state.Offset) CommittedOffset {
 }
 
 // OfGroup returns all committed offsets of a group, in order of queues.
-func (x *Offsets) OfGroup(group string) []CommittedOffset { return x.store.groupRows(group, false) }
+func (o *Offsets) OfGroup(group string) []CommittedOffset { return o.groupRows(group, false) }
 
 // groupRows returns either the baselines or the committed offsets of a group.
-func (s *Store) groupRows(group string, baselines bool) []CommittedOffset {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	queues := slices.DeleteFunc(s.machine.state.Offsets.Queues(group), func(q message.Queue) bool {
+func (o *Offsets) groupRows(group string, baselines bool) []CommittedOffset {
+	o.machine.mu.RLock()
+	defer o.machine.mu.RUnlock()
+	queues := slices.DeleteFunc(o.machine.state.Offsets.Queues(group), func(q message.Queue) bool {
 		return IsBaseline(q) != baselines
 	})
 	out := make([]CommittedOffset, len(queues))
 	for i, q := range queues {
-		item, _ := s.machine.state.Offsets.Get(state.OffsetKey{Group: group, Queue: q})
+		item, _ := o.machine.state.Offsets.Get(state.OffsetKey{Group: group, Queue: q})
 		out[i] = committedOffset(q, item)
 	}
 	return out
 }
 
 // Has reports whether a group has committed offsets.
-func (x *Offsets) Has(group string) bool {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	return x.store.machine.state.Offsets.Has(group)
+func (o *Offsets) Has(group string) bool {
+	o.machine.mu.RLock()
+	defer o.machine.mu.RUnlock()
+	return o.machine.state.Offsets.Has(group)
 }
 
 // Groups lists the groups that have committed offsets, in order, except those of closed slots.
-func (x *Offsets) Groups() []string {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	st := x.store.machine.state
+func (o *Offsets) Groups() []string {
+	o.machine.mu.RLock()
+	defer o.machine.mu.RUnlock()
+	st := o.machine.state
 	return slices.DeleteFunc(st.Offsets.Groups(), func(group string) bool {
 		return !st.Slots.Holds(group) || !st.Offsets.Has(group)
 	})
 }
 
 // Delete deletes a group's committed offsets in the given queues, or in all queues if queues is nil.
-func (x *Offsets) Delete(ctx context.Context, group string, queues []message.Queue) error {
+func (o *Offsets) Delete(ctx context.Context, group string, queues []message.Queue) error {
 	if len(group) > maxGroupBytes {
 		return fmt.Errorf("group name has %d bytes, the limit is %d: %w", len(group), maxGroupBytes, ErrTooLarge)
 	}
-	if err := x.store.runAnywhere(ctx, &state.DeleteOffsets{Group: group, All: queues == nil, Queues: queues}); err != nil {
+	cmd := &state.DeleteOffsets{Group: group, All: queues == nil, Queues: queues}
+	if err := o.log.runAnywhere(ctx, cmd); err != nil {
 		return fmt.Errorf("delete the committed offsets of group %q: %w", group, err)
 	}
 	return nil

@@ -93,7 +93,8 @@ func TestCommitProgressBounds(t *testing.T) {
 			t.Errorf("commit of %.10q, %d bytes of metadata: %v, want %v", c.group, len(c.item.Metadata), err, c.want)
 		}
 	}
-	if err := s.Offsets().Delete(ctx, "g", []message.Queue{testQueue(2, 0)}); err != nil || len(s.Offsets().Groups()) != 1 {
+	if err := s.Offsets().Delete(ctx, "g", []message.Queue{testQueue(2, 0)}); err != nil ||
+		len(s.Offsets().Groups()) != 1 {
 		t.Errorf("delete of something else: %v, groups %v", err, s.Offsets().Groups())
 	}
 	if err := s.Offsets().Delete(ctx, "g", nil); err != nil || len(s.Offsets().Groups()) != 0 {
@@ -104,8 +105,8 @@ func TestCommitProgressBounds(t *testing.T) {
 // A flush may wait indefinitely for a leader. A concurrent flush returns when its context is done.
 func TestFlushOffsetsHonorsContext(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
-	s.deferred.flush <- struct{}{} // simulate a running flush
-	defer func() { <-s.deferred.flush }()
+	s.offsets.deferred.flush <- struct{}{} // simulate a running flush
+	defer func() { <-s.offsets.deferred.flush }()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := s.Offsets().Flush(ctx); !errors.Is(err, context.Canceled) {

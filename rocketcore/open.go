@@ -68,7 +68,6 @@ type Store struct {
 	options       Options
 	limits        atomic.Pointer[Limits]
 	limitsChanged notify.Signal // notifies housekeepingLoop of new limits
-	retainNow     notify.Signal // makes housekeepingLoop run retention
 	logger        *slog.Logger
 	machine       *machine
 	log           *raftlog.Log
@@ -78,21 +77,29 @@ type Store struct {
 	// decodingLarge is held while iterating over a batch that is too large for the decoded cache.
 	decodingLarge chan struct{}
 	counters      *counters
-	subjects      subjects
-	deliveries    deliveries
-	appendTimes   appendTimes
-	deferred      deferredCommits
-	acquiring     acquisitions
-	leaseWatches  leaseWatches
-	holders       holderNames
-	timers        timers
 	compaction    compaction
 	tiering       tiering
 	checks        objectChecks
 	erasure       erasure
 	keys          *keyindex.Index
 	reclaimer     *reclaim.Reclaimer
-	retaining     sync.Mutex // held during a round of retention
+
+	commitLog *commitLog
+	admission *admission
+	retention *retention
+
+	queues       *Queues
+	leases       *Leases
+	timers       *Timers
+	halfMessages *HalfMessages
+	transactions *Transactions
+	offsets      *Offsets
+	records      *Records
+	slots        *Slots
+	moves        *Moves
+	mirrors      *Mirrors
+	stats        *Stats
+	space        *Space // nil until the log is open
 
 	ctx   context.Context
 	stop  context.CancelCauseFunc
@@ -121,14 +128,11 @@ func newStore(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, options: cfg.Options, logger: cfg.Logger,
 		decoded: newDecodeCache(cfg.Options.DecodeCacheBytes), decoding: semaphore.NewWeighted(cfg.Options.DecodeBytes),
-		decodingLarge: make(chan struct{}, 1), limitsChanged: notify.NewSignal(), retainNow: notify.NewSignal(),
+		decodingLarge: make(chan struct{}, 1), limitsChanged: notify.NewSignal(),
 	}
 	s.limits.Store(cfg.Options.limits())
 	s.counters = newCounters(cfg.Metrics)
 	s.machine = newMachine(s.counters, &cfg)
-	s.subjects = newSubjects(s)
-	s.deferred.init()
-	s.timers.init(cfg.Options.TimerWheel)
 	s.compaction.init(cfg.Cleaner)
 	s.tiering.wake, s.tiering.uploading = notify.NewSignal(), map[string]uint64{}
 	s.tiering.verified = map[string]time.Time{}
@@ -137,7 +141,44 @@ func newStore(cfg Config) *Store {
 		s.machine.uploads = uploadFeed{wake: s.tiering.wake, every: cfg.Tier.options.ObjectBytes / 2}
 	}
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
+	s.newSubjects()
 	return s
+}
+
+// newSubjects creates the parts of the store that do not need an open log.
+func (s *Store) newSubjects() {
+	m, options := s.machine, &s.options
+	log := &commitLog{ctx: s.ctx, options: options, forward: s.cfg.Forward, slowed: s.counters.slowed}
+	s.commitLog = log
+	s.admission = &admission{
+		log: log, limits: &s.limits, commandBytes: options.Log.CommandBytes, disk: options.Log.Space,
+		checkDisk: s.cfg.Disk, policy: s.cfg.Retention,
+	}
+	s.retention = &retention{
+		machine: m, log: log, reads: s, policy: s.cfg.Retention, discardRemote: s.discardRemote,
+		trimmed: s.counters.retained, wake: notify.NewSignal(),
+	}
+	s.stats = &Stats{machine: m}
+	s.queues = &Queues{machine: m, log: log, reads: s, producerExpiry: options.ProducerExpiry}
+	s.leases = &Leases{machine: m, log: log, admission: s.admission, reads: s, decoder: s.Decoder()}
+	s.timers = &Timers{
+		machine: m, log: log, reads: s, options: options, logger: s.logger, lateness: s.counters.lateness,
+		ctx: s.ctx, tasks: &s.tasks,
+	}
+	s.timers.init()
+	s.halfMessages = &HalfMessages{
+		machine: m, log: log, admission: s.admission, reads: s, stats: s.stats, limits: &s.limits,
+	}
+	deferred := newDeferredCommits()
+	s.offsets = &Offsets{
+		machine: m, log: log, admission: s.admission, options: options, limits: &s.limits, logger: s.logger,
+		deferred: deferred,
+	}
+	s.records = &Records{machine: m, log: log, admission: s.admission, options: options, deferred: deferred}
+	s.slots = &Slots{machine: m, log: log, admission: s.admission, options: options}
+	s.transactions = &Transactions{machine: m, log: log, slots: s.slots}
+	s.moves = &Moves{machine: m, log: log, admission: s.admission}
+	s.mirrors = &Mirrors{machine: m, log: log, admission: s.admission}
 }
 
 func (s *Store) open() error {
@@ -153,6 +194,7 @@ func (s *Store) open() error {
 	if err != nil {
 		return err
 	}
+	s.commitLog.raft = s.log
 	if err := s.attach(s.log); err != nil {
 		return err
 	}
@@ -170,16 +212,23 @@ func (s *Store) open() error {
 			return s.machine.state
 		}, Feed: &s.machine.space,
 		Guard: s.machine.mu.RLocker(), Prune: s.machine.prune, Metrics: s.cfg.Metrics, Merge: s.cfg.MergePacks,
-		Keeps: s.keeps,
-		Space: s.space(),
+		Keeps: s.retention.keeps,
+		Space: s.options.Log.Space,
 	})
+	s.space = &Space{
+		machine: s.machine, log: s.commitLog, retention: s.retention, reclaimer: s.reclaimer, disk: s.options.Log.Space,
+		hurry: func() {
+			s.tiering.wake.Notify()
+			s.compaction.hurry()
+		},
+	}
 	if err := s.dropFiles(); err != nil {
 		return err
 	}
 	s.task(s.housekeepingLoop)
 	s.task(s.compactLoop)
 	s.task(func() { s.keys.Follow(s.ctx) })
-	s.task(s.flushDeferred)
+	s.task(func() { s.offsets.flushLoop(s.ctx) })
 	if s.cfg.Tier.Tier != nil {
 		s.task(func() { s.Lead(s.ctx, s.runUploads) })
 		s.task(s.checkLoop)
@@ -187,7 +236,7 @@ func (s *Store) open() error {
 	if s.options.EraseDelay > 0 {
 		s.task(s.eraseLoop)
 	}
-	s.task(func() { s.Lead(s.ctx, s.runTimers) })
+	s.task(func() { s.Lead(s.ctx, s.timers.run) })
 	return nil
 }
 
@@ -267,17 +316,8 @@ func (s *Store) Close() error {
 func (s *Store) Log() *raftlog.Log { return s.log }
 
 // Barrier waits until this replica has applied all entries committed before the call. It requires a leader.
-func (s *Store) Barrier(ctx context.Context) error { return fromLog(s.log.ReadIndex(ctx)) }
+func (s *Store) Barrier(ctx context.Context) error { return s.commitLog.barrier(ctx) }
 
 // Now returns the shard's clock in Unix milliseconds, against which due times are compared. It never decreases, and
 // follows the wall clocks of the majority.
-func (s *Store) Now() int64 { return s.log.LogTime() }
-
-// LogBytes returns the size of the shard's log on disk.
-func (x *Space) LogBytes() int64 {
-	var sum int64
-	for _, g := range x.store.reader.Segments() {
-		sum += g.Bytes
-	}
-	return sum
-}
+func (s *Store) Now() int64 { return s.commitLog.now() }

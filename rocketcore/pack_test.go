@@ -150,7 +150,8 @@ func TestPacksFreeTheLog(t *testing.T) {
 		kept := mustAppend(t, s, Append{Queue: q, Batch: batchWithKeys(message.CodecNone, record)})
 		delayed(t, s, q, 40*24*time.Hour, "far")
 		delayed(t, s, q, 2*time.Hour, "near")
-		half, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), "half")}, Group: "g"}).
+		half, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), "half")},
+			Group: "g"}).
 			Wait(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -409,7 +410,8 @@ func TestUnchangedPackIsNotRewritten(t *testing.T) {
 			if i%10 == 0 {
 				// The group name is stored in the command, outside the batch.
 				half := Append{Queue: waiting, Batch: batchOf(s.Now(), "half")}
-				_, err := s.HalfMessages().Prepare(Preparation{Append: half, Group: strings.Repeat("g", 200)}).Wait(t.Context())
+				_, err := s.HalfMessages().Prepare(Preparation{Append: half, Group: strings.Repeat("g", 200)}).
+					Wait(t.Context())
 				must.OK(t, err)
 			}
 		}

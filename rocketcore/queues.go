@@ -5,21 +5,33 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
+
+// Queues creates, deletes, trims and lists the queues of a shard.
+type Queues struct {
+	machine        *machine
+	log            *commitLog
+	reads          *Store
+	producerExpiry time.Duration
+}
+
+// Queues returns the shard's queues.
+func (s *Store) Queues() *Queues { return s.queues }
 
 // queuesPerCommand limits the number of queues in one command.
 const queuesPerCommand = 4096
 
 // Open creates queues, leaving existing ones unchanged, and returns when they accept appends. It bypasses queued
 // appends, because a client is waiting for the topic and no earlier proposal can refer to these queues.
-func (x *Queues) Open(ctx context.Context, queues []message.Queue) error {
+func (qs *Queues) Open(ctx context.Context, queues []message.Queue) error {
 	for part := range slices.Chunk(queues, queuesPerCommand) {
 		c := state.Propose(&state.OpenQueues{Queues: part})
 		c.Urgent = true
-		if _, err := x.store.propose(c).Wait(ctx); err != nil {
+		if _, err := qs.log.propose(c).Wait(ctx); err != nil {
 			return fmt.Errorf("open %d queues: %w", len(queues), fromLog(err))
 		}
 	}
@@ -28,9 +40,9 @@ func (x *Queues) Open(ctx context.Context, queues []message.Queue) error {
 
 // Delete deletes queues and their records; missing queues are ignored. Once it returns, none of their records are
 // served. Disk space is freed shortly afterwards, for segments that become empty.
-func (x *Queues) Delete(ctx context.Context, queues []message.Queue) error {
+func (qs *Queues) Delete(ctx context.Context, queues []message.Queue) error {
 	for part := range slices.Chunk(queues, queuesPerCommand) {
-		if _, err := x.store.run(ctx, &state.DeleteQueues{Queues: part}); err != nil {
+		if _, err := qs.log.run(ctx, &state.DeleteQueues{Queues: part}); err != nil {
 			return fmt.Errorf("delete %d queues: %w", len(queues), err)
 		}
 	}
@@ -39,8 +51,8 @@ func (x *Queues) Delete(ctx context.Context, queues []message.Queue) error {
 
 // Trim deletes a queue's records below offset to (Kafka's DeleteRecords) and returns the start offset, which may
 // already have been higher than to. Errors: ErrUnknownQueue, ErrOffsetOutOfRange if to is beyond the end.
-func (x *Queues) Trim(ctx context.Context, q message.Queue, to message.Offset) (message.Offset, error) {
-	t := x.TrimAll(ctx, []TrimRequest{{q, to}})[0]
+func (qs *Queues) Trim(ctx context.Context, q message.Queue, to message.Offset) (message.Offset, error) {
+	t := qs.TrimAll(ctx, []TrimRequest{{q, to}})[0]
 	return t.Start, t.Err
 }
 
@@ -57,19 +69,19 @@ type TrimResult struct {
 }
 
 // TrimAll trims many queues with few commands. It returns one result per request, in order.
-func (x *Queues) TrimAll(ctx context.Context, wanted []TrimRequest) []TrimResult {
+func (qs *Queues) TrimAll(ctx context.Context, wanted []TrimRequest) []TrimResult {
 	out := make([]TrimResult, len(wanted))
 	var trims []state.NewStart
 	var indexes []int // index in out of each element of trims
 	for i, w := range wanted {
-		t, ok, err := x.store.planTrim(ctx, w, &out[i].Start)
+		t, ok, err := qs.planTrim(ctx, w, &out[i].Start)
 		if out[i].Err = err; ok && err == nil {
 			trims, indexes = append(trims, t), append(indexes, i)
 		}
 	}
 	for len(trims) > 0 {
 		n := min(len(trims), trimsPerCommand)
-		results, err := x.store.trimAll(ctx, trims[:n])
+		results, err := runFor[state.Trimmed](ctx, qs.log, &state.Trim{Starts: trims[:n]})
 		for i, at := range indexes[:n] {
 			if err == nil {
 				out[at].Start, out[at].Err = results[i].Start, results[i].Err
@@ -86,17 +98,17 @@ func (x *Queues) TrimAll(ctx context.Context, wanted []TrimRequest) []TrimResult
 }
 
 // planTrim prepares a trim. ok is false if the queue already starts at or after the offset.
-func (s *Store) planTrim(
+func (qs *Queues) planTrim(
 	ctx context.Context, w TrimRequest, start *message.Offset,
 ) (t state.NewStart, ok bool, err error) {
-	err = s.withView(w.Queue, func(v *view) (err error) {
-		t, ok, err = s.planTrimOf(ctx, v, w, start)
+	err = qs.reads.withView(w.Queue, func(v *view) (err error) {
+		t, ok, err = qs.planTrimOf(ctx, v, w, start)
 		return err
 	})
 	return t, ok, err
 }
 
-func (s *Store) planTrimOf(
+func (qs *Queues) planTrimOf(
 	ctx context.Context, v *view, w TrimRequest, start *message.Offset,
 ) (state.NewStart, bool, error) {
 	*start = v.start
@@ -107,20 +119,16 @@ func (s *Store) planTrimOf(
 	if w.To <= v.start {
 		return state.NewStart{}, false, nil
 	}
-	before, err := s.bytesBefore(ctx, v, w.To)
+	before, err := qs.reads.bytesBefore(ctx, v, w.To)
 	if err != nil {
 		return state.NewStart{}, false, fmt.Errorf("trim queue %s: %w", w.Queue, err)
 	}
 	return state.NewStart{Queue: w.Queue, Start: w.To, Bytes: before}, true, nil
 }
 
-func (s *Store) trimAll(ctx context.Context, starts []state.NewStart) (state.Trimmed, error) {
-	return runFor[state.Trimmed](ctx, s, &state.Trim{Starts: starts})
-}
-
 // List lists the queues that the shard holds, in order of topic id and number.
-func (x *Queues) List() []message.Queue {
-	keys := x.store.machine.queueKeys()
+func (qs *Queues) List() []message.Queue {
+	keys := qs.machine.queueKeys()
 	slices.SortFunc(keys, message.Queue.Compare)
 	return keys
 }
@@ -144,6 +152,36 @@ func (s *Store) Bounds(q message.Queue) (Bounds, error) {
 		err
 }
 
+// QueueSummary describes a queue for its move.
+type QueueSummary struct {
+	Bounds
+	Delayed int64 // batches that are not due yet
+	Local   int64 // the part of Bytes that is not only in the object store
+	// Compacted is the offset below which this replica has compacted the queue.
+	Compacted message.Offset
+	// Applied is a position after all stored batches, and before all future ones.
+	Applied message.Position
+}
+
+// Summary describes a queue as applied on this replica.
+func (qs *Queues) Summary(q message.Queue) (QueueSummary, error) {
+	m := qs.machine
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	known := m.state.Queues.Get(q)
+	if known == nil {
+		return QueueSummary{}, fmt.Errorf("queue %s: %w", q, ErrUnknownQueue)
+	}
+	return QueueSummary{
+		Bounds: Bounds{
+			Start: known.Start, End: known.End, Stable: m.stable(known), MaxTime: known.MaxTime, Bytes: known.Kept(),
+			Written: known.Bytes,
+		},
+		Delayed: known.Scheduled, Local: known.LocalBytes(), Compacted: known.Compacted.Until,
+		Applied: message.NewPosition(m.state.Applied, message.MaxOrdinal),
+	}, nil
+}
+
 // Size holds the totals ever appended to a queue.
 type Size struct {
 	Queue   message.Queue
@@ -158,8 +196,8 @@ const sizesPerScan = 256
 
 // EachSize visits all queues in no particular order, except those that are moving into the shard. visit runs under the
 // store's lock: it must be fast and must not call the store.
-func (x *Queues) EachSize(visit func(Size)) {
-	m := x.store.machine
+func (qs *Queues) EachSize(visit func(Size)) {
+	m := qs.machine
 	for from, more := uint32(0), true; more; {
 		m.mu.RLock()
 		from, more = m.state.Queues.Some(from, sizesPerScan, func(k message.Queue, q *state.Queue) {
@@ -188,11 +226,11 @@ const producersPerScan = 16 << 10
 
 // Producers lists the idempotent producers of each queue, sorted by ID, and omits queues that have none. It scans the
 // shard's producers in chunks, so a producer that is added or removed concurrently may or may not be listed.
-func (x *Queues) Producers(queues []message.Queue) map[message.Queue][]Producer {
+func (qs *Queues) Producers(queues []message.Queue) map[message.Queue][]Producer {
 	found := map[message.Queue][]Producer{}
-	wanted := x.store.machine.ids(queues)
+	wanted := qs.machine.ids(queues)
 	for from, more := uint32(0), true; more; {
-		from, more = x.store.machine.someProducers(from, func(id state.ProducerKey, p *state.Producer) {
+		from, more = qs.machine.someProducers(from, func(id state.ProducerKey, p *state.Producer) {
 			if k, ok := wanted[id.Queue]; ok {
 				found[k] = append(found[k], Producer{
 					ID: id.ID, Epoch: p.Epoch, LastSequence: p.LastSequence(), LastTime: p.Last, Transaction: p.Begun,
@@ -225,4 +263,20 @@ func (m *machine) someProducers(from uint32, yield func(state.ProducerKey, *stat
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.state.Producers.Some(from, producersPerScan, yield)
+}
+
+// expireProducers, on the leader, removes producers that have been idle for Options.ProducerExpiry of log time.
+func (qs *Queues) expireProducers(ctx context.Context) error {
+	if !qs.log.raft.IsLeader() {
+		return nil
+	}
+	before := qs.log.raft.LogTime() - qs.producerExpiry.Milliseconds()
+	qs.machine.mu.RLock()
+	oldest, ok := qs.machine.state.Producers.Oldest()
+	qs.machine.mu.RUnlock()
+	if !ok || oldest >= before {
+		return nil
+	}
+	_, err := qs.log.run(ctx, &state.ExpireProducers{Before: before})
+	return err
 }

@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/duolog/duolog/internal/metrics"
+	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -54,29 +57,36 @@ type CompactionPolicy struct {
 // trimsPerCommand limits the number of queues in one trim command.
 const trimsPerCommand = 1024
 
-// Retain runs one round of retention immediately. The leader advances the start offsets of queues according to their
-// policies, and every replica frees segments with little or no retained data. Rounds also run automatically every
-// Options.RetentionInterval.
-func (x *Space) Retain(ctx context.Context) error {
-	return errors.Join(x.store.trimExpired(ctx), x.store.reclaimer.Free(), x.store.reclaimer.Pack(ctx))
+// retention advances the start offsets of queues according to their policies.
+type retention struct {
+	machine *machine
+	log     *commitLog
+	reads   *Store
+	policy  func(message.Queue) RetentionPolicy // Config.Retention; may be nil
+	// discardRemote drops the uploaded records of queues that are no longer tiered.
+	discardRemote func(context.Context) error
+	trimmed       metrics.Counter
+
+	wake notify.Signal // makes housekeepingLoop start a round
+	mu   sync.Mutex    // held during a round
 }
 
 // trimExpired, on the leader, advances the start offsets of queues.
-func (s *Store) trimExpired(ctx context.Context) error {
-	s.retaining.Lock()
-	defer s.retaining.Unlock()
-	if s.cfg.Retention == nil || !s.log.IsLeader() {
+func (rt *retention) trimExpired(ctx context.Context) error {
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	if rt.policy == nil || !rt.log.raft.IsLeader() {
 		return nil
 	}
-	return errors.Join(s.retainQueues(ctx), s.discardRemote(ctx))
+	return errors.Join(rt.retainQueues(ctx), rt.discardRemote(ctx))
 }
 
 // keeps returns a queue's local retention time and size. 0 means unlimited.
-func (s *Store) keeps(q message.Queue) (age time.Duration, bytes int64) {
-	if s.cfg.Retention == nil {
+func (rt *retention) keeps(q message.Queue) (age time.Duration, bytes int64) {
+	if rt.policy == nil {
 		return 0, 0
 	}
-	p := s.cfg.Retention(q)
+	p := rt.policy(q)
 	if p.Tier.Mode == TierOn {
 		return cmp.Or(p.Tier.LocalAge, p.MaxAge), cmp.Or(p.Tier.LocalBytes, p.MaxBytes)
 	}
@@ -85,16 +95,16 @@ func (s *Store) keeps(q message.Queue) (age time.Duration, bytes int64) {
 
 // round is one retention pass over all queues.
 type round struct {
-	store *Store
-	now   int64                 // log time, as for appends: the leader's own clock may be wrong
-	since map[int64]logLocation // cache of storedSince, by time
+	retention *retention
+	now       int64                 // log time, as for appends: the leader's own clock may be wrong
+	since     map[int64]logLocation // cache of storedSince, by time
 }
 
 // retainQueues proposes the trims that are due.
-func (s *Store) retainQueues(ctx context.Context) error {
-	r := round{store: s, now: s.log.LogTime(), since: map[int64]logLocation{}}
+func (rt *retention) retainQueues(ctx context.Context) error {
+	r := round{retention: rt, now: rt.log.raft.LogTime(), since: map[int64]logLocation{}}
 	var trims []state.NewStart
-	for keys := range slices.Chunk(s.machine.queueKeys(), trimsPerCommand) {
+	for keys := range slices.Chunk(rt.machine.queueKeys(), trimsPerCommand) {
 		for _, k := range keys {
 			t, ok, err := r.due(k)
 			if err != nil {
@@ -105,33 +115,33 @@ func (s *Store) retainQueues(ctx context.Context) error {
 			}
 		}
 		if len(trims) >= trimsPerCommand {
-			if err := s.proposeTrims(ctx, trims); err != nil {
+			if err := rt.proposeTrims(ctx, trims); err != nil {
 				return err
 			}
 			trims = trims[:0]
 		}
 	}
-	return s.proposeTrims(ctx, trims)
+	return rt.proposeTrims(ctx, trims)
 }
 
-func (s *Store) proposeTrims(ctx context.Context, trims []state.NewStart) error {
+func (rt *retention) proposeTrims(ctx context.Context, trims []state.NewStart) error {
 	if len(trims) == 0 {
 		return nil
 	}
-	if _, err := s.trimAll(ctx, trims); err != nil {
+	if _, err := runFor[state.Trimmed](ctx, rt.log, &state.Trim{Starts: trims}); err != nil {
 		return fmt.Errorf("retention of %d queues: %w", len(trims), err)
 	}
-	s.counters.retained.Add(float64(len(trims)))
+	rt.trimmed.Add(float64(len(trims)))
 	return nil
 }
 
 // due computes a queue's new start offset. For most queues, it costs two comparisons.
 func (r *round) due(k message.Queue) (t state.NewStart, ok bool, err error) {
-	policy := r.store.cfg.Retention(k)
+	policy := r.retention.policy(k)
 	if policy.MaxAge <= 0 && policy.MaxBytes <= 0 && !policy.KeepNothing {
 		return state.NewStart{}, false, nil
 	}
-	err = r.store.withView(k, func(v *view) (err error) {
+	err = r.retention.reads.withView(k, func(v *view) (err error) {
 		t, ok, err = r.dueBy(v, policy)
 		return err
 	})
@@ -152,7 +162,7 @@ func (r *round) dueBy(v *view, policy RetentionPolicy) (state.NewStart, bool, er
 		}
 	}
 	if policy.MaxBytes > 0 && v.kept > policy.MaxBytes {
-		bySize, err := r.store.keptBySize(v, policy.MaxBytes)
+		bySize, err := r.retention.reads.keptBySize(v, policy.MaxBytes)
 		if err != nil {
 			return state.NewStart{}, false, err
 		}
@@ -164,7 +174,7 @@ func (r *round) dueBy(v *view, policy RetentionPolicy) (state.NewStart, bool, er
 	if to <= v.start {
 		return state.NewStart{}, false, nil
 	}
-	before, err := r.store.bytesBefore(context.Background(), v, to)
+	before, err := r.retention.reads.bytesBefore(context.Background(), v, to)
 	return state.NewStart{Queue: v.key, Start: to, Bytes: before}, err == nil, err
 }
 
@@ -178,14 +188,14 @@ func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, erro
 		return max(kept.From, v.start), nil
 	}
 	v = v.local()
-	if to, ok, err := r.store.keptMirrored(v, cutoff); err != nil || ok {
+	if to, ok, err := r.retention.reads.keptMirrored(v, cutoff); err != nil || ok {
 		return to, err
 	}
-	if b, ok, err := r.store.storedInFiles(context.Background(), v, cutoff); err != nil {
+	if b, ok, err := r.retention.reads.storedInFiles(context.Background(), v, cutoff); err != nil {
 		return v.start, err
 	} else if ok { // compacted batches expire only by append time
 		if message.Offset(b.Base) <= v.start {
-			r.store.machine.hint(v, b.Time)
+			r.retention.machine.hint(v, b.Time)
 		}
 		return max(message.Offset(b.Base), v.start), nil
 	}
@@ -193,11 +203,11 @@ func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, erro
 	if err != nil {
 		return v.start, err
 	}
-	from, ok, err := r.store.offsetAtIndex(v, since.segment, since.index)
+	from, ok, err := r.retention.reads.offsetAtIndex(v, since.segment, since.index)
 	if err != nil || !ok {
 		return from, err
 	}
-	p, ok, err := r.store.firstEntry(v, from, nil, func(*index.Entry) bool { return true })
+	p, ok, err := r.retention.reads.firstEntry(v, from, nil, func(*index.Entry) bool { return true })
 	if err != nil || !ok {
 		return from, err
 	}
@@ -212,11 +222,11 @@ func (r *round) keptByAge(v *view, policy RetentionPolicy) (message.Offset, erro
 	if from == v.start { // otherwise the trim invalidates the hint
 		g.lookahead = hintLookahead
 	}
-	_, _, err = r.store.firstEntry(v, from, nil, func(e *index.Entry) bool { return !g.take(e) })
+	_, _, err = r.retention.reads.firstEntry(v, from, nil, func(e *index.Entry) bool { return !g.take(e) })
 	if err != nil || g.gone() {
 		return v.end, err
 	}
-	r.store.machine.hint(v, g.time)
+	r.retention.machine.hint(v, g.time)
 	return g.begin, nil
 }
 
@@ -273,7 +283,7 @@ func (r *round) sinceTime(ms int64) (logLocation, error) {
 	if at, known := r.since[ms]; known {
 		return at, nil
 	}
-	at, _, err := r.store.storedSince(ms)
+	at, _, err := r.retention.reads.storedSince(ms)
 	if err == nil {
 		r.since[ms] = at
 	}
@@ -328,26 +338,4 @@ func (s *Store) keptBySize(v *view, limit int64) (message.Offset, error) {
 			return false, err
 		})
 	return min(to, v.end), err
-}
-
-// Dropped estimates the bytes of deleted records in the log's closed files. They share files with retained records and
-// are freed together with them.
-func (x *Space) Dropped() int64 {
-	var closed int64
-	for _, g := range x.store.reader.Segments() {
-		if g.Closed {
-			closed += g.Bytes
-		}
-	}
-	return max(closed-x.store.retainedBytes(), 0)
-}
-
-// retainedBytes returns the size of the batches that queues need from the log.
-func (s *Store) retainedBytes() (sum int64) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	for _, q := range s.machine.state.Queues.All() {
-		sum += q.Bytes - max(q.Trimmed, q.Compacted.Before, q.Evicted.Before)
-	}
-	return sum
 }

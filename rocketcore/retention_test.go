@@ -44,7 +44,8 @@ func TestSegmentsAreReclaimed(t *testing.T) {
 			t.Fatal(err)
 		}
 		// A full retention round would also pack the one remaining batch.
-		if err := errors.Join(s.retainQueues(ctx), s.reclaimer.Free(), s.machine.index.Settle(ctx)); err != nil {
+		err := errors.Join(s.retention.retainQueues(ctx), s.reclaimer.Free(), s.machine.index.Settle(ctx))
+		if err != nil {
 			t.Fatal(err)
 		}
 		return len(s.Log().Segments())

@@ -129,7 +129,8 @@ func writeMixed(t *testing.T, s *Store, rounds int, serial *int) {
 		_, err := s.Transactions().End(ctx, end,
 			[]message.Queue{salvageQueues[0], testQueue(9, 0), salvageQueues[1], salvageQueues[2]})
 		must.OK(t, err)
-		half, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: salvageQueues[2], Batch: batchOf(1000, value())},
+		half, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: salvageQueues[2],
+			Batch: batchOf(1000, value())},
 			Group: "g"}).Wait(ctx)
 		must.OK(t, err)
 		must.OK(t, s.HalfMessages().Decide(ctx, half.Position, OutcomeCommit, message.Queue{}))

@@ -7,6 +7,18 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
+// Slots opens and closes the coordinator slots of a shard, which is how groups and transactional ids move between
+// shards.
+type Slots struct {
+	machine   *machine
+	log       *commitLog
+	admission *admission
+	options   *Options
+}
+
+// Slots returns the shard's coordinator slots.
+func (s *Store) Slots() *Slots { return s.slots }
+
 // SlotView is an immutable view of the coordinator slots that a shard serves. A new view replaces it whenever a slot is
 // closed or opened. A nil SlotView holds every name.
 type SlotView struct {
@@ -46,21 +58,21 @@ func (m *machine) publishSlots() {
 }
 
 // View returns the current view of the shard's slots, as applied on this replica.
-func (x *Slots) View() *SlotView { return x.store.machine.slots.Load() }
+func (s *Slots) View() *SlotView { return s.machine.slots.Load() }
 
 // CoordinatorEpoch is Leadership for the commands that are bound to a coordinator epoch.
-func (x *Slots) CoordinatorEpoch() (epoch uint64, leads bool) {
-	term, leads := x.store.Leadership()
-	return x.View().Epoch(term), leads
+func (s *Slots) CoordinatorEpoch() (epoch uint64, leads bool) {
+	term, leads := s.log.leadership()
+	return s.View().Epoch(term), leads
 }
 
 // Lead is Lead for a coordinator of the slots in a view. f gets the coordinator epoch, and LeadSlots also returns
 // when the view is replaced.
-func (x *Slots) Lead(ctx context.Context, v *SlotView, f func(ctx context.Context, epoch uint64)) {
+func (s *Slots) Lead(ctx context.Context, v *SlotView, f func(ctx context.Context, epoch uint64)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(v.current, cancel)()
-	x.store.Lead(ctx, func(ctx context.Context, term uint64) { f(ctx, v.Epoch(term)) })
+	s.log.lead(ctx, func(ctx context.Context, term uint64) { f(ctx, v.Epoch(term)) })
 }
 
 // SlotChange is a step of a move of coordinator slots.
@@ -80,11 +92,11 @@ const (
 )
 
 // Change stores a step of a move. Errors: ErrSlotMoved if the step is stale, and the log's errors.
-func (x *Slots) Change(ctx context.Context, c *SlotChange) error {
-	if err := x.store.admitToReserve(); err != nil && len(c.State) > 0 {
+func (s *Slots) Change(ctx context.Context, c *SlotChange) error {
+	if err := s.admission.admitToReserve(); err != nil && len(c.State) > 0 {
 		return fmt.Errorf("import coordinator slots: %w", err)
 	}
-	if _, err := x.store.run(ctx, c); err != nil {
+	if _, err := s.log.run(ctx, c); err != nil {
 		return fmt.Errorf("change coordinator slots: %w", err)
 	}
 	return nil
@@ -94,21 +106,21 @@ func (x *Slots) Change(ctx context.Context, c *SlotChange) error {
 const slotChunkBytes = 512 << 10
 
 // Seal closes slots, and returns the steps that import their state into another shard.
-func (x *Slots) Seal(ctx context.Context, count int32, slots []SlotEpoch) ([]*SlotChange, error) {
+func (s *Slots) Seal(ctx context.Context, count int32, slots []SlotEpoch) ([]*SlotChange, error) {
 	seal := &SlotChange{Action: CloseSlots, Count: count, Slots: slots}
-	if err := x.Change(ctx, seal); err != nil {
+	if err := s.Change(ctx, seal); err != nil {
 		return nil, err
 	}
-	floor, leads := x.CoordinatorEpoch()
+	floor, leads := s.CoordinatorEpoch()
 	if !leads {
 		return nil, ErrNotLeader
 	}
-	x.store.machine.mu.RLock()
-	sealed := x.store.machine.state // stays intact if a snapshot replaces it
-	x.store.machine.mu.RUnlock()
+	s.machine.mu.RLock()
+	sealed := s.machine.state // stays intact if a snapshot replaces it
+	s.machine.mu.RUnlock()
 	var imports []*SlotChange
-	chunkBytes := min(slotChunkBytes, x.store.options.Log.CommandBytes/2)
-	for _, chunk := range sealed.ExportSlots(x.store.machine.mu.RLocker(), seal, chunkBytes) {
+	chunkBytes := min(slotChunkBytes, s.options.Log.CommandBytes/2)
+	for _, chunk := range sealed.ExportSlots(s.machine.mu.RLocker(), seal, chunkBytes) {
 		imports = append(imports,
 			&SlotChange{Action: CloseSlots, Count: count, Slots: slots, Floor: floor, State: chunk})
 	}

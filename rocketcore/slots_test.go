@@ -89,7 +89,8 @@ func TestSlotMove(t *testing.T) {
 		}
 		must.OK(t, target.Slots().Change(ctx, slotStep(OpenSlots, 8)))
 		must.OK(t, source.Slots().Change(ctx, slotStep(DropSlots, 8)))
-		if err := target.Slots().Change(ctx, imports[0]); !errors.Is(err, ErrSlotMoved) || !target.Slots().View().Holds(moving) {
+		if err := target.Slots().Change(ctx, imports[0]); !errors.Is(err, ErrSlotMoved) ||
+			!target.Slots().View().Holds(moving) {
 			t.Errorf("a late import: %v", err)
 		}
 		if after, _ := target.Slots().CoordinatorEpoch(); after <= before {

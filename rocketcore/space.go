@@ -6,91 +6,40 @@ import (
 
 	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/rocketcore/internal/index"
+	"github.com/duolog/duolog/rocketcore/internal/reclaim"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// space returns the monitor of the shard's disk. It may be nil.
-func (s *Store) space() *diskspace.Monitor { return s.options.Log.Space }
-
-// admit returns a *DiskFullError if an append of size bytes must be rejected. While there is space it costs a few
-// atomic loads.
-func (s *Store) admit(q message.Queue, parts []Part, size int) error {
-	var err error
-	if s.cfg.Disk != nil {
-		err = s.cfg.Disk()
-	}
-	disk := s.space().State()
-	switch {
-	case err != nil:
-	case s.log.QuorumSpace() >= diskspace.Full:
-		err = &DiskFullError{Replicas: true}
-	case !disk.FitsData(int64(size)):
-		err = reserveError(disk)
-	default:
-		return nil
-	}
-	if s.admitToReserve() == nil && int64(size) <= disk.Workspace()/2 && s.onlyTombstones(q, parts) {
-		return nil
-	}
-	return err
+// Space measures and frees the disk space of a replica.
+type Space struct {
+	machine   *machine
+	log       *commitLog
+	retention *retention
+	reclaimer *reclaim.Reclaimer
+	disk      *diskspace.Monitor // may be nil
+	// hurry starts uploads and compaction without waiting for their intervals.
+	hurry func()
 }
 
-// admitToReserve returns a *DiskFullError if not even tombstones and offset commits may be written.
-func (s *Store) admitToReserve() error {
-	if disk := s.space().State(); disk.Level >= diskspace.Critical {
-		return reserveError(disk)
-	}
-	if s.log.QuorumSpace() >= diskspace.Critical {
-		return &DiskFullError{Replicas: true}
-	}
-	return nil
-}
-
-func reserveError(disk *diskspace.State) error {
-	return &DiskFullError{Free: disk.Free, Reserve: disk.Reserve, Reclaimable: -1}
-}
-
-// onlyTombstones reports whether every record deletes a key of a compacted queue.
-func (s *Store) onlyTombstones(q message.Queue, parts []Part) bool {
-	if s.cfg.Retention == nil || s.cfg.Retention(q).Compact == nil {
-		return false
-	}
-	for i := range parts {
-		var attributes []message.Attributes
-		var err error
-		if len(parts[i].Attributes) > 0 {
-			attributes, err = message.DecodeAttributesInto(nil, parts[i].Attributes)
-		}
-		all := err == nil && parts[i].Due == 0
-		if all {
-			err = parts[i].Batch.EachKeyed(message.Limits{}, attributes, func(k message.Keyed) {
-				all = all && k.Tombstone && k.Key != nil
-			})
-		}
-		if !all || err != nil {
-			return false
-		}
-	}
-	return true
-}
+// Space returns the replica's disk space.
+func (s *Store) Space() *Space { return s.space }
 
 // Relieve frees disk space without waiting for the usual intervals. It starts retention and compaction in the
 // background, and drops or packs a bounded part of the log. more reports that another call would free more. It never
 // waits for a command to commit, so it also works while the log is waiting for space.
-func (x *Space) Relieve(ctx context.Context) (more bool, err error) {
-	x.store.retainNow.Notify()
-	x.store.tiering.wake.Notify()
-	x.store.compaction.hurry()
-	return x.store.reclaim(ctx)
+func (s *Space) Relieve(ctx context.Context) (more bool, err error) {
+	s.retention.wake.Notify()
+	s.hurry()
+	return s.reclaim(ctx)
 }
 
 // reclaim frees the segments, and the parts of segments and packs, that are no longer needed.
-func (s *Store) reclaim(ctx context.Context) (more bool, err error) {
-	defer s.space().Refresh()
+func (s *Space) reclaim(ctx context.Context) (more bool, err error) {
+	defer s.disk.Refresh()
 	// A checkpoint may fail for lack of space. Segments that earlier checkpoints cover can still be dropped.
-	err = errors.Join(s.log.RelievePressure(), s.machine.index.Settle(ctx), s.reclaimer.Free())
-	if s.space().Refresh().Level < diskspace.Full {
+	err = errors.Join(s.log.raft.RelievePressure(), s.machine.index.Settle(ctx), s.reclaimer.Free())
+	if s.disk.Refresh().Level < diskspace.Full {
 		return false, errors.Join(err, s.reclaimer.Pack(ctx))
 	}
 	more, packErr := s.reclaimer.Squeeze(ctx)
@@ -98,7 +47,7 @@ func (s *Store) reclaim(ctx context.Context) (more bool, err error) {
 }
 
 // DiskBytes is the size of the shard's segments, packs and compacted files.
-func (x *Space) DiskBytes() int64 { return x.store.log.StoredBytes() }
+func (s *Space) DiskBytes() int64 { return s.log.raft.StoredBytes() }
 
 // Usage is the disk space that a queue needs.
 type Usage struct {
@@ -111,18 +60,18 @@ type Usage struct {
 const delayedSample = 4096
 
 // Usage lists the queues that are not empty, in no order.
-func (x *Space) Usage(ctx context.Context) (all []Usage) {
+func (s *Space) Usage(ctx context.Context) (all []Usage) {
 	var sampled, bytes int64
-	if x.store.Timers().Pending() > 0 {
+	if s.machine.pendingDelayed() > 0 {
 		// An error only makes the sample smaller.
-		_ = x.store.eachHidden(ctx, 0, x.store.timerFloor(), func(h *index.Hidden) bool {
+		_ = s.machine.eachHidden(ctx, 0, s.machine.timerFloor(), func(h *index.Hidden) bool {
 			if h.Due != state.PreparedDue {
 				sampled, bytes = sampled+1, bytes+int64(h.Size)
 			}
 			return sampled < delayedSample
 		})
 	}
-	m := x.store.machine
+	m := s.machine
 	for from, more := uint32(0), true; more; {
 		m.mu.RLock()
 		from, more = m.state.Queues.Some(from, sizesPerScan, func(k message.Queue, q *state.Queue) {
@@ -133,4 +82,42 @@ func (x *Space) Usage(ctx context.Context) (all []Usage) {
 		m.mu.RUnlock()
 	}
 	return all
+}
+
+// Retain runs one round of retention immediately. The leader advances the start offsets of queues according to their
+// policies, and every replica frees segments with little or no retained data. Rounds also run automatically every
+// Options.RetentionInterval.
+func (s *Space) Retain(ctx context.Context) error {
+	return errors.Join(s.retention.trimExpired(ctx), s.reclaimer.Free(), s.reclaimer.Pack(ctx))
+}
+
+// LogBytes returns the size of the shard's log on disk.
+func (s *Space) LogBytes() int64 {
+	var sum int64
+	for _, g := range s.log.raft.Segments() {
+		sum += g.Bytes
+	}
+	return sum
+}
+
+// Dropped estimates the bytes of deleted records in the log's closed files. They share files with retained records and
+// are freed together with them.
+func (s *Space) Dropped() int64 {
+	var closed int64
+	for _, g := range s.log.raft.Segments() {
+		if g.Closed {
+			closed += g.Bytes
+		}
+	}
+	return max(closed-s.machine.retainedBytes(), 0)
+}
+
+// retainedBytes returns the size of the batches that queues need from the log.
+func (m *machine) retainedBytes() (sum int64) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, q := range m.state.Queues.All() {
+		sum += q.Bytes - max(q.Trimmed, q.Compacted.Before, q.Evicted.Before)
+	}
+	return sum
 }

@@ -64,7 +64,7 @@ func (x *Tiers) AdoptRanges(ctx context.Context, q message.Queue, start message.
 		for ; n < min(len(rest), s.rangesPerCommand(len(rest[0].Object))) && span+rest[n].Span <= tiered.MaxSpan; n++ {
 			span += rest[n].Span
 		}
-		if _, err := s.run(ctx, &state.AdoptRanges{Queue: q, Ranges: rest[:n]}); err != nil {
+		if _, err := s.commitLog.run(ctx, &state.AdoptRanges{Queue: q, Ranges: rest[:n]}); err != nil {
 			return fmt.Errorf("adopt offsets %d to %d of queue %s: %w", rest[0].From, rest[n-1].To, q, err)
 		}
 		rest = rest[n:]

@@ -367,7 +367,7 @@ func (c *checker) mark(ctx context.Context, ranges []tiered.Placed, damaged bool
 	if c.term == 0 || len(command.Ranges) == 0 {
 		return nil
 	}
-	_, err := c.store.run(ctx, command)
+	_, err := c.store.commitLog.run(ctx, command)
 	return err
 }
 

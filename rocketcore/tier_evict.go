@@ -58,7 +58,7 @@ func (s *Store) evict(ctx context.Context) (more bool, failed error) {
 		}
 	}
 	for part := range slices.Chunk(starts, s.rangesPerCommand(0)) {
-		if _, err := s.run(ctx, &state.Evict{Starts: part}); err != nil {
+		if _, err := s.commitLog.run(ctx, &state.Evict{Starts: part}); err != nil {
 			return false, fmt.Errorf("local retention of %d queues: %w", len(starts), err)
 		}
 	}

@@ -105,11 +105,11 @@ func TestNewLeaderContinuesAtTieredEnd(t *testing.T) {
 		late := state.UploadedRange{QueueID: 1, Placed: tiered.Placed{Queue: q, Range: ranges[0]}}
 		term, _ := s.Leadership()
 		repeated := &state.RecordObject{Term: term, Ranges: []state.UploadedRange{late}}
-		if _, err := s.run(w.Context(), repeated); err != nil {
+		if _, err := s.commitLog.run(w.Context(), repeated); err != nil {
 			w.Error(err)
 		}
 		late.From, late.To = 500, 510
-		if _, err := s.run(w.Context(), &state.RecordObject{Term: term - 1,
+		if _, err := s.commitLog.run(w.Context(), &state.RecordObject{Term: term - 1,
 			Ranges: []state.UploadedRange{late}}); !errors.Is(err, ErrNotLeader) ||
 			w.tiers(s, q).RemoteBytes != stale.RemoteBytes {
 			w.Errorf("a repeated range and one of an old term: %v, %+v", err, w.tiers(s, q))

@@ -120,7 +120,7 @@ func (s *Store) pendingOf(ctx context.Context, whole *view, policy *TierPolicy, 
 
 	wait := min(o.MaxWait.Milliseconds()+policy.CopyLag.Milliseconds(), cmp.Or(policy.LocalAge.Milliseconds(), 1<<62))
 	small, exceeds := p.bytes < o.ObjectBytes/smallShare, policy.LocalBytes > 0 && p.bytes > policy.LocalBytes
-	if exceeds || !small && max(s.space().State().Level, s.log.QuorumSpace()) > diskspace.Normal {
+	if exceeds || !small && max(s.options.Log.Space.State().Level, s.log.QuorumSpace()) > diskspace.Normal {
 		wait = min(wait, max(now-oldest, 0))
 	}
 	if small {

@@ -29,7 +29,7 @@ func (s *Store) discardRemote(ctx context.Context) error {
 	}
 	queues = slices.DeleteFunc(queues, func(q message.Queue) bool { return s.cfg.Retention(q).Tier.Mode != TierOff })
 	for part := range slices.Chunk(queues, s.rangesPerCommand(0)) {
-		if _, err := s.run(ctx, &state.DiscardRemote{Queues: part}); err != nil {
+		if _, err := s.commitLog.run(ctx, &state.DiscardRemote{Queues: part}); err != nil {
 			return fmt.Errorf("discard the remote data of %d queues: %w", len(queues), err)
 		}
 	}

@@ -138,7 +138,8 @@ func (h *mixedHistory) write(t *testing.T, s *Store, r *rand.Rand, steps int) {
 	sequences := map[[2]int64]int32{}
 	producers := int64(len(h.positions))
 	end := func(producer int64) {
-		_, err := s.Transactions().End(t.Context(), TransactionEnd{ProducerID: producer, Commit: r.IntN(2) == 0}, h.queues)
+		_, err := s.Transactions().End(t.Context(), TransactionEnd{ProducerID: producer, Commit: r.IntN(2) == 0},
+			h.queues)
 		must.OK(t, err)
 	}
 	for range steps {

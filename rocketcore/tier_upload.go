@@ -226,7 +226,7 @@ func objectName(prefix string, term uint64) string {
 // recordObject proposes the command of a tracked object unless its upload, or an earlier one, has failed.
 func (s *Store) recordObject(ctx context.Context, name string, command state.Command, failure error) error {
 	if failure == nil {
-		if _, err := s.run(ctx, command); err != nil { // the command may still be applied, so the name stays tracked
+		if _, err := s.commitLog.run(ctx, command); err != nil { // the command may still be applied, so the name stays tracked
 			return fmt.Errorf("record object %s: %w", name, err)
 		}
 	}

@@ -3,10 +3,12 @@ package rocketcore
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"math"
 	"sync"
 	"time"
 
+	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
@@ -14,9 +16,19 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// timers holds the leader's timer wheel, with the delayed batches that are due in the next minutes. It is not
-// replicated state: it is loaded from the index when a leadership begins and after any error.
-type timers struct {
+// Timers lists, recalls and delivers the delayed batches of a shard. The leader keeps those that are due in the next
+// minutes in a timer wheel, which is not replicated: it is loaded from the index when a leadership begins and after any
+// error.
+type Timers struct {
+	machine  *machine
+	log      *commitLog
+	reads    *Store
+	options  *Options
+	logger   *slog.Logger
+	lateness metrics.Histogram
+	ctx      context.Context // done when the store closes
+	tasks    *sync.WaitGroup // the store's goroutines
+
 	wake notify.Signal
 
 	mu      sync.Mutex // locked after machine.mu, never before
@@ -30,20 +42,23 @@ type timers struct {
 	queues map[uint64]message.Queue // cache of queues by ID
 }
 
+// Timers returns the shard's delayed batches.
+func (s *Store) Timers() *Timers { return s.timers }
+
 // Limits of one round of deliveries.
 const (
 	fireItems    = 4096
 	fireCommands = 16
 )
 
-func (t *timers) init(limit int) {
+func (t *Timers) init() {
 	t.wake = notify.NewSignal()
-	t.wheel = wheel.NewWheel(limit)
+	t.wheel = wheel.NewWheel(t.options.TimerWheel)
 	t.queues = map[uint64]message.Queue{}
 }
 
 // scheduled is called for every newly stored delayed batch.
-func (t *timers) scheduled(r *wheel.Row) {
+func (t *Timers) scheduled(r *wheel.Row) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.leading {
@@ -61,7 +76,7 @@ func (t *timers) scheduled(r *wheel.Row) {
 }
 
 // reset empties the wheel and invalidates a running load.
-func (t *timers) reset(floor state.HiddenKey, leading bool) {
+func (t *Timers) reset(floor state.HiddenKey, leading bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.wheel.Reset(floor)
@@ -78,10 +93,9 @@ const fireRetry = 50 * time.Millisecond
 // such timers at the same instant of a test's virtual time crash the race detector (go1.26).
 const soon = time.Nanosecond
 
-// runTimers delivers due batches during one leader term, until ctx is done.
-func (s *Store) runTimers(ctx context.Context, _ uint64) {
-	t := &s.timers
-	t.reset(s.believedFloor(), true)
+// run delivers due batches during one leader term, until ctx is done.
+func (t *Timers) run(ctx context.Context, _ uint64) {
+	t.reset(t.believedFloor(), true)
 	defer t.reset(state.HiddenKey{}, false)
 	sleep := time.NewTimer(soon)
 	defer sleep.Stop()
@@ -92,41 +106,40 @@ func (s *Store) runTimers(ctx context.Context, _ uint64) {
 		case <-sleep.C:
 		case <-t.wake:
 		}
-		err := s.fireDue()
-		if err != nil && s.ctx.Err() == nil {
+		err := t.fireDue()
+		if err != nil && t.ctx.Err() == nil {
 			if !errors.Is(err, ErrNotLeader) && !errors.Is(err, state.ErrStaleFire) {
-				s.logger.Warn("cannot deliver delayed messages, will retry", "err", err)
+				t.logger.Warn("cannot deliver delayed messages, will retry", "err", err)
 			}
-			t.reset(s.timerFloor(), true)
+			t.reset(t.machine.timerFloor(), true)
 			sleep.Reset(fireRetry)
 			continue
 		}
-		s.loadTimers()
-		sleep.Reset(s.untilNext())
+		t.load()
+		sleep.Reset(t.untilNext())
 	}
 }
 
 // timerFloor returns the key up to which no batch is pending.
-func (s *Store) timerFloor() state.HiddenKey {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	return s.machine.state.Scheduled.Floor()
+func (m *machine) timerFloor() state.HiddenKey {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.state.Scheduled.Floor()
 }
 
 // believedFloor is timerFloor, unless the StaleFires fault is injected.
-func (s *Store) believedFloor() state.HiddenKey {
-	if s.machine.faults.StaleFires {
+func (t *Timers) believedFloor() state.HiddenKey {
+	if t.machine.faults.StaleFires {
 		return state.HiddenKey{}
 	}
-	return s.timerFloor()
+	return t.machine.timerFloor()
 }
 
 // untilNext returns the time until the next batch is due, at most one second so that clock changes are noticed.
-func (s *Store) untilNext() time.Duration {
-	t := &s.timers
+func (t *Timers) untilNext() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := s.Now()
+	now := t.log.now()
 	t.next = now + time.Second.Milliseconds()
 	if r := t.wheel.Next(); r != nil {
 		t.next = min(t.next, r.Due)
@@ -137,41 +150,40 @@ func (s *Store) untilNext() time.Duration {
 // fireDue delivers all due batches in the wheel. The set of batches due up to the time of the newest applied entry is
 // final: a batch scheduled later either has a later due time or is delivered immediately. If that time has not reached
 // the due time yet, an empty Fire command first advances the log time.
-func (s *Store) fireDue() error {
+func (t *Timers) fireDue() error {
 	for {
-		due, until := s.nextDue()
-		if due > s.Now() {
+		due, until := t.nextDue()
+		if due > t.log.now() {
 			return nil
 		}
 		if due > until {
-			if err := s.fireAll(s.timerFloor(), [][]wheel.Row{nil}); err != nil {
+			if err := t.fireAll(t.machine.timerFloor(), [][]wheel.Row{nil}); err != nil {
 				return err
 			}
 			continue
 		}
-		floor := s.believedFloor()
-		if err := s.fireAll(floor, s.takeDue(until)); err != nil {
+		floor := t.believedFloor()
+		if err := t.fireAll(floor, t.takeDue(until)); err != nil {
 			return err
 		}
 	}
 }
 
 // nextDue is the due time of the wheel's first timer, and the log time of the newest applied entry.
-func (s *Store) nextDue() (due, until int64) {
-	s.machine.mu.RLock()
-	until = s.machine.state.Time
-	s.machine.mu.RUnlock()
-	s.timers.mu.Lock()
-	defer s.timers.mu.Unlock()
-	if r := s.timers.wheel.Next(); r != nil {
+func (t *Timers) nextDue() (due, until int64) {
+	t.machine.mu.RLock()
+	until = t.machine.state.Time
+	t.machine.mu.RUnlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.wheel.Next(); r != nil {
 		return r.Due, until
 	}
 	return math.MaxInt64, until
 }
 
 // takeDue removes the due rows from the wheel, in parts that each fit into a command.
-func (s *Store) takeDue(until int64) (parts [][]wheel.Row) {
-	t := &s.timers
+func (t *Timers) takeDue(until int64) (parts [][]wheel.Row) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	records := fireItems // in the current part; starts as if it were full
@@ -192,7 +204,7 @@ func (s *Store) takeDue(until int64) (parts [][]wheel.Row) {
 }
 
 // fireAll proposes one Fire command per part, each starting where the previous one ends, and waits for all of them.
-func (s *Store) fireAll(from state.HiddenKey, parts [][]wheel.Row) error {
+func (t *Timers) fireAll(from state.HiddenKey, parts [][]wheel.Row) error {
 	tickets := make([]*raftlog.Ticket, 0, len(parts))
 	dues := make([][]wheel.Row, 0, len(parts))
 	for _, rows := range parts {
@@ -203,20 +215,20 @@ func (s *Store) fireAll(from state.HiddenKey, parts [][]wheel.Row) error {
 		if f.UpTo.Compare(from) < 0 {
 			return state.ErrStaleFire
 		}
-		f.Queues, f.Batches = s.hiddenBatches(rows, false)
+		f.Queues, f.Batches = t.hiddenBatches(rows, false)
 		from = f.UpTo
-		tickets = append(tickets, s.propose(state.Propose(&f)))
+		tickets = append(tickets, t.log.propose(state.Propose(&f)))
 		dues = append(dues, rows)
 	}
 	var failed error
 	for i, ticket := range tickets {
-		if _, err := ticket.Wait(s.ctx); err != nil {
+		if _, err := ticket.Wait(t.ctx); err != nil {
 			failed = errors.Join(failed, fromLog(err))
 			continue
 		}
-		now := s.Now()
+		now := t.log.now()
 		for j := range dues[i] {
-			s.counters.lateness.Observe(float64(now-dues[i][j].Due) / 1000)
+			t.lateness.Observe(float64(now-dues[i][j].Due) / 1000)
 		}
 	}
 	return failed
@@ -224,11 +236,11 @@ func (s *Store) fireAll(from state.HiddenKey, parts [][]wheel.Row) error {
 
 // hiddenBatches converts timer rows to the form used in commands. Unless all is set, it omits recalled batches and
 // those of deleted queues.
-func (s *Store) hiddenBatches(rows []wheel.Row, all bool) ([]state.QueueID, []state.HiddenBatch) {
+func (t *Timers) hiddenBatches(rows []wheel.Row, all bool) ([]state.QueueID, []state.HiddenBatch) {
 	var queues []state.QueueID
 	batches := make([]state.HiddenBatch, 0, len(rows))
 	indexes := map[uint64]uint32{}
-	m := s.machine
+	m := t.machine
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for i := range rows {
@@ -238,7 +250,7 @@ func (s *Store) hiddenBatches(rows []wheel.Row, all bool) ([]state.QueueID, []st
 		}
 		n, ok := indexes[r.Queue]
 		if !ok {
-			key, known := s.queueOf(r.Queue)
+			key, known := t.queueOf(r.Queue)
 			if !known && !all {
 				continue
 			}
@@ -254,8 +266,8 @@ func (s *Store) hiddenBatches(rows []wheel.Row, all bool) ([]state.QueueID, []st
 }
 
 // queueOf finds a queue by ID. The caller holds the machine's lock.
-func (s *Store) queueOf(id uint64) (message.Queue, bool) {
-	m, t := s.machine, &s.timers
+func (t *Timers) queueOf(id uint64) (message.Queue, bool) {
+	m := t.machine
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	key, ok := t.queues[id]
@@ -272,22 +284,21 @@ func (s *Store) queueOf(id uint64) (message.Queue, bool) {
 	return key, ok
 }
 
-// loadTimers refills the wheel in the background if its horizon is too close.
-func (s *Store) loadTimers() {
-	t := &s.timers
-	window := s.options.TimerWindow.Milliseconds()
-	now := s.Now()
+// load refills the wheel in the background if its horizon is too close.
+func (t *Timers) load() {
+	window := t.options.TimerWindow.Milliseconds()
+	now := t.log.now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.loading || t.wheel.Horizon().Due > now+window/2 || t.wheel.Free() < s.options.TimerWheel/2 {
+	if t.loading || t.wheel.Horizon().Due > now+window/2 || t.wheel.Free() < t.options.TimerWheel/2 {
 		return
 	}
 	t.loading, t.fresh = true, nil
 	from := t.wheel.Horizon()
 	capacity := t.wheel.Free()
 	epoch := t.epoch
-	s.task(func() {
-		rows, horizon, err := s.gatherTimers(from, state.HiddenKey{Due: now + window, At: math.MaxUint64}, capacity)
+	t.tasks.Go(func() {
+		rows, horizon, err := t.gather(from, state.HiddenKey{Due: now + window, At: math.MaxUint64}, capacity)
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if t.epoch != epoch || t.wheel.Horizon() != from { // the wheel was reset, or evicted its later half
@@ -297,8 +308,8 @@ func (s *Store) loadTimers() {
 		fresh := t.fresh
 		t.loading, t.fresh = false, nil
 		if err != nil {
-			if s.ctx.Err() == nil {
-				s.logger.Warn("cannot load timers of delayed messages, will retry", "err", err)
+			if t.ctx.Err() == nil {
+				t.logger.Warn("cannot load timers of delayed messages, will retry", "err", err)
 			}
 			return
 		}
@@ -307,10 +318,10 @@ func (s *Store) loadTimers() {
 	})
 }
 
-// gatherTimers reads the first timers beyond a key from the index.
-func (s *Store) gatherTimers(from, until state.HiddenKey, capacity int) ([]wheel.Row, state.HiddenKey, error) {
+// gather reads the first timers beyond a key from the index.
+func (t *Timers) gather(from, until state.HiddenKey, capacity int) ([]wheel.Row, state.HiddenKey, error) {
 	g := wheel.NewGather(capacity, until)
-	if err := s.eachHidden(s.ctx, 0, from, g.Add); err != nil {
+	if err := t.machine.eachHidden(t.ctx, 0, from, g.Add); err != nil {
 		return nil, from, err
 	}
 	rows, horizon := g.Done()

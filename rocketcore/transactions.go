@@ -5,12 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
+
+// HalfMessages holds the transactional messages of RocketMQ producers until they are decided.
+type HalfMessages struct {
+	machine   *machine
+	log       *commitLog
+	admission *admission
+	reads     *Store
+	stats     *Stats
+	limits    *atomic.Pointer[Limits]
+}
+
+// HalfMessages returns the shard's transactional messages.
+func (s *Store) HalfMessages() *HalfMessages { return s.halfMessages }
 
 // Preparation is a request to store a transactional (half) message: an append that stays invisible until Decide
 // resolves it.
@@ -32,7 +46,7 @@ type PreparedMessage struct {
 // ErrTooManyPrepared. The message is stored once and is invisible to readers of its queue. The result of Wait has no
 // BaseOffset, but has the message's number and the position to pass to Decide. A batch of an idempotent producer, or
 // one with a due time, cannot be a transactional message.
-func (x *HalfMessages) Prepare(p Preparation) *Pending {
+func (hs *HalfMessages) Prepare(p Preparation) *Pending {
 	fail := func(err error) *Pending { return &Pending{queue: p.Queue, err: err} }
 	if p.Parts != nil || p.Due != 0 {
 		return fail(fmt.Errorf("a transactional message cannot have a due time: %w", ErrInvalidBatch))
@@ -41,7 +55,7 @@ func (x *HalfMessages) Prepare(p Preparation) *Pending {
 		return fail(fmt.Errorf("producer group name of %d bytes: %w", len(p.Group), ErrTooLarge))
 	}
 	part := [1]Part{{Batch: p.Batch, Attributes: p.Attributes, TagHash: p.TagHash, HasTagHash: p.HasTagHash}}
-	if _, err := x.store.checkAppend(&Append{}, part[:], state.PrepareBytes(p.Group)); err != nil {
+	if _, err := hs.admission.checkAppend(&Append{}, part[:], state.PrepareBytes(p.Group)); err != nil {
 		return fail(err)
 	}
 	if p.Batch.ProducerID() >= 0 {
@@ -49,19 +63,19 @@ func (x *HalfMessages) Prepare(p Preparation) *Pending {
 			ErrInvalidBatch))
 	}
 	c := state.Propose(&state.Prepare{
-		Group: p.Group, Immunity: max(p.Immunity, 0).Milliseconds(), Limit: uint32(x.store.preparedLimit(p.Group)),
+		Group: p.Group, Immunity: max(p.Immunity, 0).Milliseconds(), Limit: uint32(hs.limit(p.Group)),
 		Append: p.command(&part[0]),
 	})
-	return x.store.pending(x.store.propose(c), p.Queue)
+	return hs.stats.pending(hs.log.propose(c), p.Queue)
 }
 
-// preparedLimit returns the number of undecided messages in the shard at which a producer group is rejected. The last
+// limit returns the number of undecided messages in the shard at which a producer group is rejected. The last
 // tenth is reserved for groups with at most 1% of the limit, so a producer that stops deciding does not block others.
-func (s *Store) preparedLimit(group string) int {
-	limit := s.limits.Load().MaxPrepared
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	if s.machine.state.Prepared.LenOf(group) > limit/100 {
+func (hs *HalfMessages) limit(group string) int {
+	limit := hs.limits.Load().MaxPrepared
+	hs.machine.mu.RLock()
+	defer hs.machine.mu.RUnlock()
+	if hs.machine.state.Prepared.LenOf(group) > limit/100 {
 		return limit - limit/10
 	}
 	return limit
@@ -69,13 +83,13 @@ func (s *Store) preparedLimit(group string) int {
 
 // Get returns an undecided transactional message. Errors: a *DecidedError if a decision is recorded, otherwise
 // ErrNotPrepared.
-func (x *HalfMessages) Get(at message.Position) (PreparedMessage, error) {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	if h, ok := x.store.machine.state.Prepared.Get(at); ok {
+func (hs *HalfMessages) Get(at message.Position) (PreparedMessage, error) {
+	hs.machine.mu.RLock()
+	defer hs.machine.mu.RUnlock()
+	if h, ok := hs.machine.state.Prepared.Get(at); ok {
 		return PreparedMessage{at, h}, nil
 	}
-	if o := x.store.machine.state.Prepared.Outcome(at); o != state.Undecided {
+	if o := hs.machine.state.Prepared.Outcome(at); o != state.Undecided {
 		return PreparedMessage{}, &DecidedError{Position: at, Outcome: o}
 	}
 	return PreparedMessage{}, fmt.Errorf("position %s: %w", at, ErrNotPrepared)
@@ -83,11 +97,11 @@ func (x *HalfMessages) Get(at message.Position) (PreparedMessage, error) {
 
 // List lists up to limit undecided transactional messages after a position, in order. Position 0 lists from
 // the beginning.
-func (x *HalfMessages) List(after message.Position, limit int) []PreparedMessage {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
+func (hs *HalfMessages) List(after message.Position, limit int) []PreparedMessage {
+	hs.machine.mu.RLock()
+	defer hs.machine.mu.RUnlock()
 	var out []PreparedMessage
-	for at, h := range x.store.machine.state.Prepared.All() {
+	for at, h := range hs.machine.state.Prepared.All() {
 		if at > after {
 			if len(out) == limit {
 				break
@@ -99,22 +113,22 @@ func (x *HalfMessages) List(after message.Position, limit int) []PreparedMessage
 }
 
 // Count returns the number of undecided transactional messages.
-func (x *HalfMessages) Count() int {
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	return x.store.machine.state.Prepared.Len()
+func (hs *HalfMessages) Count() int {
+	hs.machine.mu.RLock()
+	defer hs.machine.mu.RUnlock()
+	return hs.machine.state.Prepared.Len()
 }
 
 // Read reads the batch of an undecided transactional message. Its BaseOffset is -1.
-func (x *HalfMessages) Read(ctx context.Context, h PreparedMessage) (Found, error) {
-	v, err := x.store.machine.view(h.Key)
+func (hs *HalfMessages) Read(ctx context.Context, h PreparedMessage) (Found, error) {
+	v, err := hs.machine.view(h.Key)
 	if err == nil && v.id != h.Queue {
 		err = fmt.Errorf("queue %s: %w", h.Key, ErrUnknownQueue)
 	}
 	if err != nil {
 		return Found{}, err
 	}
-	leaf, ok := x.store.machine.index.LeafAt(h.Position.Index())
+	leaf, ok := hs.machine.index.LeafAt(h.Position.Index())
 	if !ok {
 		return Found{}, fmt.Errorf("the segment of the transactional message at %s: %w", h.Position, ErrCorrupt)
 	}
@@ -123,10 +137,10 @@ func (x *HalfMessages) Read(ctx context.Context, h PreparedMessage) (Found, erro
 		MaxTime: h.Prepared,
 		Tag:     h.Tag, HasTag: h.HasTag,
 	}}
-	if err := x.store.resolveHidden(&p, state.HiddenKey{Due: state.PreparedDue, At: uint64(h.Position)}); err != nil {
+	if err := hs.reads.resolveHidden(&p, state.HiddenKey{Due: state.PreparedDue, At: uint64(h.Position)}); err != nil {
 		return Found{}, fmt.Errorf("the transactional message at %s: %w", h.Position, err)
 	}
-	l := loader{store: x.store, view: &v}
+	l := loader{store: hs.reads, view: &v}
 	out, err := l.loadTogether(ctx, []batchLocation{p}, nil)
 	if err != nil {
 		return Found{}, err
@@ -139,13 +153,13 @@ const checksPerCommand = 1024
 
 // DueChecks lists up to limit transactional messages whose status check is due; interval is the time between checks.
 // age is the age of the oldest undecided message, or 0 if there is none. It scans all undecided messages.
-func (x *HalfMessages) DueChecks(interval time.Duration, limit int) (due []PreparedMessage, age time.Duration) {
-	now := x.store.Now()
-	x.store.machine.mu.RLock()
-	defer x.store.machine.mu.RUnlock()
-	positions, oldest := x.store.machine.state.Prepared.Due(now, interval.Milliseconds(), limit)
+func (hs *HalfMessages) DueChecks(interval time.Duration, limit int) (due []PreparedMessage, age time.Duration) {
+	now := hs.log.now()
+	hs.machine.mu.RLock()
+	defer hs.machine.mu.RUnlock()
+	positions, oldest := hs.machine.state.Prepared.Due(now, interval.Milliseconds(), limit)
 	for _, at := range positions {
-		if h, _ := x.store.machine.state.Prepared.Get(at); x.store.machine.state.Moves.Of(h.Key).Phase == NotMoving {
+		if h, _ := hs.machine.state.Prepared.Get(at); hs.machine.state.Moves.Of(h.Key).Phase == NotMoving {
 			due = append(due, PreparedMessage{at, h})
 		}
 	}
@@ -158,14 +172,14 @@ func (x *HalfMessages) DueChecks(interval time.Duration, limit int) (due []Prepa
 // Check increments the check count of transactional messages in the log, so that the count survives restarts
 // and leader changes. It returns the messages for which the caller should send a status check; the others were decided
 // in the meantime.
-func (x *HalfMessages) Check(ctx context.Context, messages []PreparedMessage) ([]PreparedMessage, error) {
+func (hs *HalfMessages) Check(ctx context.Context, messages []PreparedMessage) ([]PreparedMessage, error) {
 	var toCheck []PreparedMessage
 	for part := range slices.Chunk(messages, checksPerCommand) {
 		at := make([]message.Position, len(part))
 		for i := range part {
 			at[i] = part[i].Position
 		}
-		counts, err := runFor[[]int](ctx, x.store, &state.CheckPrepared{Positions: at})
+		counts, err := runFor[[]int](ctx, hs.log, &state.CheckPrepared{Positions: at})
 		if err != nil {
 			return toCheck, fmt.Errorf("check %d transactional messages: %w", len(part), err)
 		}
@@ -186,20 +200,20 @@ func (x *HalfMessages) Check(ctx context.Context, messages []PreparedMessage) ([
 // Errors: a *DecidedError if the message has a different decision; ErrNotPrepared if the position has neither an
 // undecided message nor a recorded decision; ErrUnknownQueue for a discard to a queue that this shard does not hold;
 // the log's errors.
-func (x *HalfMessages) Decide(ctx context.Context, at message.Position, o Outcome, to message.Queue) error {
-	h, err := x.Get(at)
+func (hs *HalfMessages) Decide(ctx context.Context, at message.Position, o Outcome, to message.Queue) error {
+	h, err := hs.Get(at)
 	if errors.Is(err, ErrNotPrepared) { // a new leader may not have applied it yet
-		if err := x.store.Barrier(ctx); err != nil {
+		if err := hs.log.barrier(ctx); err != nil {
 			return err
 		}
-		h, err = x.Get(at)
+		h, err = hs.Get(at)
 	}
 	if err != nil {
 		return sameDecision(err, o)
 	}
 	d := state.Decide{Outcome: o, Queues: []state.QueueID{{Key: h.Key, ID: h.Queue}}}
 	if o == OutcomeDiscard {
-		v, err := x.store.machine.view(to)
+		v, err := hs.machine.view(to)
 		if err != nil {
 			return err
 		}
@@ -208,7 +222,7 @@ func (x *HalfMessages) Decide(ctx context.Context, at message.Position, o Outcom
 	d.Batches = []state.HiddenBatch{{
 		Due: state.PreparedDue, At: uint64(at), Count: h.Count, Size: h.Size, Tag: h.Tag, HasTag: h.HasTag,
 	}}
-	verdicts, err := runFor[state.Decisions](ctx, x.store, &d)
+	verdicts, err := runFor[state.Decisions](ctx, hs.log, &d)
 	if err != nil {
 		return fmt.Errorf("%s the transactional message at %s: %w", o, at, err)
 	}
@@ -233,3 +247,15 @@ const (
 	OutcomeRollback = state.OutcomeRollback // dropped
 	OutcomeDiscard  = state.OutcomeDiscard  // delivered to a queue for undecided messages
 )
+
+// InQueue lists a queue's undecided transactional messages in the order in which they were stored.
+func (hs *HalfMessages) InQueue(q message.Queue) (list []PreparedMessage) {
+	hs.machine.mu.RLock()
+	defer hs.machine.mu.RUnlock()
+	for at, h := range hs.machine.state.Prepared.All() {
+		if h.Key == q {
+			list = append(list, PreparedMessage{at, h})
+		}
+	}
+	return list
+}

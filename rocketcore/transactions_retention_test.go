@@ -21,7 +21,8 @@ func TestRetentionKeepsHalfMessages(t *testing.T) {
 		openQueues(t, s, q, noise)
 		prepare := func(value string) message.Position {
 			t.Helper()
-			at, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), value)}, Group: "g"}).
+			at, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), value)},
+				Group: "g"}).
 				Wait(t.Context())
 			if err != nil {
 				t.Fatal(err)

@@ -359,7 +359,8 @@ func TestHalfMessageIsWrittenOnce(t *testing.T) {
 	}
 	plain := written(func(s *Store) { mustAppend(t, s, Append{Queue: q, Batch: batchOf(s.Now(), value)}) })
 	half := written(func(s *Store) {
-		at, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), value)}, Group: "producers"}).
+		at, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(s.Now(), value)},
+			Group: "producers"}).
 			Wait(t.Context())
 		if err == nil {
 			err = s.HalfMessages().Decide(t.Context(), at.Position, OutcomeCommit, message.Queue{})
@@ -381,7 +382,8 @@ func TestDecideTwice(t *testing.T) {
 	s := openStore(t, testConfig(vfs.NewMemory()))
 	openQueues(t, s, q, discardQueue)
 	prepare := func() message.Position {
-		at, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "v")}, Group: "g"}).Wait(ctx)
+		at, err := s.HalfMessages().Prepare(Preparation{Append: Append{Queue: q, Batch: batchOf(1, "v")}, Group: "g"}).
+			Wait(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -402,7 +404,8 @@ func TestDecideTwice(t *testing.T) {
 	if err := s.HalfMessages().Decide(ctx, 77<<20, OutcomeCommit, q); !errors.Is(err, ErrNotPrepared) {
 		t.Errorf("decided about nothing: %v", err)
 	}
-	if err := s.HalfMessages().Decide(ctx, prepare(), OutcomeDiscard, testQueue(8, 8)); !errors.Is(err, ErrUnknownQueue) {
+	halves := s.HalfMessages()
+	if err := halves.Decide(ctx, prepare(), OutcomeDiscard, testQueue(8, 8)); !errors.Is(err, ErrUnknownQueue) {
 		t.Errorf("discarded to an unknown queue: %v", err)
 	}
 	if got := valuesOf(t, s, q); len(got) != 1 {

@@ -58,12 +58,16 @@ type Watch struct {
 // Watch notifies changed once, on the same conditions as Arrivals. Many watches may share a signal; Watch.Notified
 // identifies those that fired. A watch must be stopped or notified before it is set again.
 func (s *Store) Watch(w *Watch, changed notify.Signal, q message.Queue, from message.Offset, i Isolation) {
-	w.machine = s.machine
+	s.machine.watchQueue(w, changed, q, from, i)
+}
+
+func (m *machine) watchQueue(w *Watch, changed notify.Signal, q message.Queue, from message.Offset, i Isolation) {
+	w.machine = m
 	w.w.from = from
 	w.w.isolation = i
 	w.w.notify = changed
 	w.w.notified.Store(false)
-	if !s.machine.await(q, &w.w) {
+	if !m.await(q, &w.w) {
 		w.w.signal()
 	}
 }

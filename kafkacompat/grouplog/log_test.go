@@ -154,7 +154,8 @@ func TestOffsetsOutliveARestart(t *testing.T) {
 		s.commit("gone", at(1, 0, n))
 	}
 	follower.read(t, s.log)
-	s.must(s.store.Offsets().Delete(t.Context(), "gone", nil)) // the last change is a deletion, which may leave no trace
+	// The last change is a deletion, which may leave no trace.
+	s.must(s.store.Offsets().Delete(t.Context(), "gone", nil))
 	follower.read(t, s.log)
 	for range 2 {
 		s.restart()

@@ -171,7 +171,9 @@ func (o Store) storeForwarded(ctx context.Context, commits []Offset) (moved []st
 		}
 	}
 	if len(moved) > 0 {
-		o.local.Offsets().WithdrawCommits(func(group string, q message.Queue) bool { return rejected[remoteCommit{group, q}] })
+		o.local.Offsets().WithdrawCommits(func(group string, q message.Queue) bool {
+			return rejected[remoteCommit{group, q}]
+		})
 	}
 	if uncertain {
 		err = nil

@@ -198,7 +198,8 @@ func (s *PendingSend) append(img *image.Image) {
 		LogAppendTime: p.router.SettingsOf(s.to.Topic).LogAppendTime,
 	}
 	if half := s.send.prepared; half != nil {
-		s.pending = s.to.Store.HalfMessages().Prepare(rocketcore.Preparation{Append: a, Group: half.group, Immunity: half.immunity})
+		preparation := rocketcore.Preparation{Append: a, Group: half.group, Immunity: half.immunity}
+		s.pending = s.to.Store.HalfMessages().Prepare(preparation)
 		return
 	}
 	a.Inline = s.send.Inline

@@ -52,7 +52,8 @@ func (t *target) awaitRecords(q message.Queue, records message.Offset) {
 // discardHalf stores a transactional message and moves it to a queue, as its last check would.
 func (t *target) discardHalf(to message.Queue) (position int64) {
 	_, position = t.sendHalf()
-	must.OK(t.t, t.leaderStore(t.stored.Queues[0].Shard).HalfMessages().Decide(t.t.Context(), message.Position(position),
+	halves := t.leaderStore(t.stored.Queues[0].Shard).HalfMessages()
+	must.OK(t.t, halves.Decide(t.t.Context(), message.Position(position),
 		rocketcore.OutcomeDiscard, to))
 	return position
 }
