@@ -13,6 +13,7 @@ import (
 
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/health"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/loglimit"
 	"github.com/duolog/duolog/internal/metrics"
@@ -31,7 +32,7 @@ type Broker struct {
 	opts       config.Options
 	log        *slog.Logger
 	metrics    *metrics.Registry
-	health     *health
+	health     *health.State
 	contact    contact
 	dirs       *logDirs
 	disk       *diskWatch // of the data directory
@@ -114,7 +115,7 @@ func Open(ctx context.Context, o config.Options, web func(*API) http.Handler) (*
 }
 
 func openOnce(ctx context.Context, o config.Options, web func(*API) http.Handler) (*Broker, error) {
-	b := &Broker{opts: o, log: o.Logger, metrics: metrics.New(), health: newHealth(), failed: make(chan struct{})}
+	b := &Broker{opts: o, log: o.Logger, metrics: metrics.New(), health: health.New(), failed: make(chan struct{})}
 	b.opts.FixMessageCapacity()
 	b.web, b.dirs = web, newLogDirs(b)
 	b.integrity = newIntegrity(&b.opts, b.metrics)
@@ -200,13 +201,13 @@ func (b *Broker) open(ctx context.Context) error {
 		return err
 	}
 	b.backups.Tier = b.remote
-	b.health.setDegradedCheck(b.quorumProblem)
+	b.health.SetDegradedCheck(b.quorumProblem)
 	if b.peers != nil {
 		b.run(b.watchQuorum)
 		b.run(b.peers.announce)
 	}
 	b.run(b.connections.watch)
-	b.health.setPhase("opening the metadata log")
+	b.health.SetPhase("opening the metadata log")
 	meta, err := kraft.Open(ctx, b.withUpgrades(b.withPlacement(b.quorum())))
 	if err != nil {
 		return b.explainStaleDirectory(err)
@@ -266,7 +267,7 @@ func (b *Broker) open(ctx context.Context) error {
 		b.run(func(ctx context.Context) { b.shards.watchDir(ctx, d) })
 	}
 	b.run(b.scrubber.run)
-	b.health.setDegradedCheck(b.degradedReason)
+	b.health.SetDegradedCheck(b.degradedReason)
 	if b.peers != nil {
 		b.run(b.shards.observe)
 		b.run(b.shards.discardDiverged)
@@ -277,7 +278,7 @@ func (b *Broker) open(ctx context.Context) error {
 	}
 
 	if b.isBroker() {
-		b.health.setPhase("opening the fronts")
+		b.health.SetPhase("opening the fronts")
 		if b.fronts, err = newFronts(b); err != nil {
 			return err
 		}
@@ -300,8 +301,8 @@ func (b *Broker) open(ctx context.Context) error {
 		b.run(b.checkContact)
 		b.run(func(ctx context.Context) { meta.Log().Lead(ctx, b.yieldQuorum) })
 	}
-	b.health.setReadinessCheck(b.shards.stopBlocker, b.dataDirUnusable)
-	b.health.ready()
+	b.health.SetReadinessCheck(b.shards.stopBlocker, b.dataDirUnusable)
+	b.health.SetReady()
 	return nil
 }
 
@@ -311,7 +312,7 @@ func (b *Broker) isBroker() bool { return b.opts.Role != image.ControllerRole }
 // awaitShards waits for the first shards of a cluster that dedicated controllers bootstrapped.
 func (b *Broker) awaitShards(ctx context.Context) error {
 	for b.isBroker() && !b.meta.HasShards() {
-		b.health.setPhase("waiting for other brokers before creating the first shards")
+		b.health.SetPhase("waiting for other brokers before creating the first shards")
 		select {
 		case <-b.meta.Changed(b.meta.Image().Version()):
 		case <-ctx.Done():
@@ -367,7 +368,7 @@ func (b *Broker) failWith(stopped <-chan struct{}, description string, reason fu
 func (b *Broker) fail(err error) {
 	b.failure.Do(func() {
 		b.err = err
-		b.health.fail(err)
+		b.health.Fail(err)
 		b.log.Error("node failed", "err", err)
 		close(b.failed)
 	})
@@ -407,7 +408,7 @@ func (b *Broker) Close() error {
 
 func (b *Broker) close() error {
 	var errs []error
-	b.health.setStopping()
+	b.health.SetStopping()
 	b.forwardStaleRoutes()
 	ctx, cancel := context.WithTimeout(context.Background(), b.opts.DrainTimeout)
 	defer cancel()

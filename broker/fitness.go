@@ -101,7 +101,7 @@ func (b *Broker) recordFitness(v *verdict, p stats.Problem, measurement string) 
 		}
 		return
 	}
-	if v.fail(p, measurement) && !b.health.stopping() {
+	if v.fail(p, measurement) && !b.health.Stopping() {
 		b.log.Error("node is unfit to lead", "node", b.id(), "cause", p.Cause, "why", describeProblem(p, measurement))
 	}
 }

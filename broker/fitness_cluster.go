@@ -90,7 +90,7 @@ func (b *Broker) checkContact(ctx context.Context) {
 	c := &contactCheck{b: b}
 	for range ticks.Every(ctx, fitnessInterval) {
 		witness, responded := c.findWitness(ctx)
-		if b.health.stopping() {
+		if b.health.Stopping() {
 			return
 		}
 		if witness == nil && !responded && b.contact.verdict.state().persists {

@@ -120,7 +120,7 @@ func (p *peers) replicaReport(log []byte) fitnessReport {
 	state := p.b.fitness(dir)
 	report := fitnessReport{SyncTime: dir.fitness.highEstimate()}
 	report.Probation = state.probation > 0 && !p.b.opts.Faults.Fitness.NoProbation
-	phase, failure := p.b.health.state()
+	phase, failure := p.b.health.Phase()
 	switch {
 	case phase != "":
 		report.Declines = "the node is not ready: " + phase

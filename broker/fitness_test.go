@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -63,9 +62,8 @@ func hang(t *testing.T, disk *vfs.Fault) (release func()) {
 }
 
 func servesClientsCode(b *Broker) int {
-	w := httptest.NewRecorder()
-	b.health.serveReadyz(w, httptest.NewRequest("GET", "/readyz?clients", nil))
-	return w.Code
+	status, _ := b.health.Readiness(true)
+	return status
 }
 
 func controllerOf(t *testing.T, b *Broker, clientID string) int32 {

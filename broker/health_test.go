@@ -2,7 +2,6 @@ package broker
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -19,9 +18,8 @@ func TestProbesNameFullDisk(t *testing.T) {
 
 	disk.set(0, nil)
 	await(t, "/healthz names the disk", func() bool {
-		w := httptest.NewRecorder()
-		nodes[2].health.serveHealthz(w, httptest.NewRequest(http.MethodGet, "/healthz", nil))
-		return w.Code == http.StatusOK && strings.Contains(w.Body.String(), " is full")
+		code, text := liveness(nodes[2])
+		return code == http.StatusOK && strings.Contains(text, " is full")
 	})
 	putBytes(t, nodes[:2], topic, 0, 1<<10)
 	await(t, "/readyz fails and names the disk", func() bool {

@@ -50,8 +50,8 @@ func (b *Broker) nodeRoutes() map[string]http.Handler {
 		return b.requireClusterOp(image.ClusterAction, b.profiling(serve))
 	}
 	return map[string]http.Handler{
-		"GET /healthz":                http.HandlerFunc(b.health.serveHealthz),
-		"GET /readyz":                 http.HandlerFunc(b.health.serveReadyz),
+		"GET /healthz":                http.HandlerFunc(b.serveHealthz),
+		"GET /readyz":                 http.HandlerFunc(b.serveReadyz),
 		"GET /metrics":                b.requireClusterOp(image.DescribeOp, b.metrics.FilteredHandler(b.metricsFilter)),
 		"GET /rocketmq/{name}":        http.HandlerFunc(b.serveNameServers),
 		"GET " + wire.DirectoryPath:   http.HandlerFunc(b.serveDirectory),
@@ -180,7 +180,7 @@ func (s *httpServer) close() error {
 // serveNameServers serves RocketMQ clients that look up the name server address over HTTP (class TopAddressing). They
 // request http://DOMAIN/rocketmq/nsaddr, where rocketmq.namesrv.domain sets the domain and a suffix names a unit.
 func (b *Broker) serveNameServers(w http.ResponseWriter, r *http.Request) {
-	if doing, failure := b.health.state(); doing != "" || failure != nil {
+	if doing, failure := b.health.Phase(); doing != "" || failure != nil {
 		writeText(w, http.StatusServiceUnavailable, "not ready")
 		return
 	}
@@ -196,4 +196,17 @@ func (b *Broker) serveNameServers(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	writeText(w, http.StatusOK, strings.Join(list, ";"))
+}
+
+func (b *Broker) serveHealthz(w http.ResponseWriter, _ *http.Request) {
+	status, text := b.health.Liveness()
+	writeText(w, status, text)
+}
+
+// servesClients is the query parameter that makes /readyz report only whether this node serves clients.
+const servesClients = "clients"
+
+func (b *Broker) serveReadyz(w http.ResponseWriter, r *http.Request) {
+	status, text := b.health.Readiness(r.URL.Query().Has(servesClients))
+	writeText(w, status, text)
 }

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -121,11 +120,7 @@ func TestCopyingReplicaIsNotInSync(t *testing.T) {
 }
 
 // readiness returns the response of /readyz.
-func readiness(b *Broker) (int, string) {
-	w := httptest.NewRecorder()
-	b.health.serveReadyz(w, httptest.NewRequest("GET", "/readyz", nil))
-	return w.Code, w.Body.String()
-}
+func readiness(b *Broker) (int, string) { return b.health.Readiness(false) }
 
 // putBytes appends one record of the given size on the node that leads the queue.
 func putBytes(t *testing.T, nodes []*Broker, topic *image.Topic, number, size int) {

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/duolog/duolog/broker/health"
 	"github.com/duolog/duolog/internal/ticks"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/controller"
@@ -163,7 +164,7 @@ func (s *shards) rebuildInBackground(shard *image.Shard, replica image.Replica, 
 	s.b.run(func(ctx context.Context) {
 		defer s.setRepairing(shard.ID, false)
 		s.b.integrity.Forget(s.dir(shard.ID))
-		var blocked condition
+		var blocked health.Condition
 		skip := 0
 		for range ticks.Every(ctx, rebuildInterval) {
 			now, exists := s.b.meta.Image().Shard(shard.ID)
@@ -184,7 +185,7 @@ func (s *shards) rebuildInBackground(shard *image.Shard, replica image.Replica, 
 			if errors.Is(err, errNoRoom) {
 				skip, after = spaceRetryAttempts, 1
 			}
-			if raised, _ := blocked.update(err.Error(), after); raised && ctx.Err() == nil {
+			if raised, _ := blocked.Update(err.Error(), after); raised && ctx.Err() == nil {
 				s.b.log.Error("lost replica cannot be recreated", "shard", shard.Name, "why", cause, "err", err)
 			}
 		}

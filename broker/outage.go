@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/duolog/duolog/broker/health"
 	"github.com/duolog/duolog/internal/ticks"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/peer"
@@ -42,34 +43,13 @@ const (
 	quorumChecks = 7 // longer than an election takes
 )
 
-// condition debounces the log messages of a periodic check.
-type condition struct {
-	checks int    // consecutive unhealthy checks
-	logged string // the reason that was logged last; "" if there is none
-}
-
-// update takes the result of a check, "" for healthy. It reports whether to log a new reason, or the recovery.
-func (c *condition) update(reason string, after int) (raised, cleared bool) {
-	if reason == "" {
-		cleared = c.logged != ""
-		*c = condition{}
-		return false, cleared
-	}
-	c.checks++
-	if c.checks < after || reason == c.logged {
-		return false, false
-	}
-	c.logged = reason
-	return true, false
-}
-
 // watchOutage checks for unavailable partitions until ctx is done.
 func (s *shards) watchOutage(ctx context.Context) {
-	var unavailable condition
+	var unavailable health.Condition
 	for range ticks.Every(ctx, outageInterval) {
 		before, now := s.outage.Load(), s.findOutage()
-		switch raised, cleared := unavailable.update(now.String(), outageChecks); {
-		case raised && !s.b.health.stopping():
+		switch raised, cleared := unavailable.Update(now.String(), outageChecks); {
+		case raised && !s.b.health.Stopping():
 			s.b.log.Error("shards are unavailable for writes", "why", now.String())
 		case cleared:
 			s.b.log.Info("all shards are available for writes again")
@@ -309,16 +289,16 @@ func (b *Broker) quorumVoters() (voters []image.NodeID) {
 
 // watchQuorum logs why the metadata quorum is unreachable, including during startup, until ctx is done.
 func (b *Broker) watchQuorum(ctx context.Context) {
-	var unavailable condition
+	var unavailable health.Condition
 	previous := ""
 	for range ticks.Every(ctx, outageInterval) {
 		reason := b.quorumProblem()
 		if reason == leaderlessQuorum && previous != reason {
-			unavailable.checks = 0 // the last voter just became reachable, so the election is only starting
+			unavailable.Restart() // the last voter just became reachable, so the election is only starting
 		}
 		previous = reason
-		switch raised, cleared := unavailable.update(reason, quorumChecks); {
-		case raised && !b.health.stopping():
+		switch raised, cleared := unavailable.Update(reason, quorumChecks); {
+		case raised && !b.health.Stopping():
 			b.log.Warn("no metadata quorum", "why", reason)
 		case cleared:
 			b.log.Info("metadata quorum is reachable again")

@@ -34,11 +34,7 @@ func metric(b *Broker, name string) string {
 }
 
 // liveness returns the response of /healthz.
-func liveness(b *Broker) (int, string) {
-	w := httptest.NewRecorder()
-	b.health.serveHealthz(w, httptest.NewRequest("GET", "/healthz", nil))
-	return w.Code, w.Body.String()
-}
+func liveness(b *Broker) (int, string) { return b.health.Liveness() }
 
 const offline = "kafka_controller_kafkacontroller_offlinepartitionscount"
 
@@ -244,18 +240,5 @@ func TestOutageWithoutPartitionsNamesShards(t *testing.T) {
 		if got := o.String(); !strings.HasPrefix(got, "shard broker-1 is unavailable (it has no partitions): node 2 ") {
 			t.Errorf("with %d partitions elsewhere: %s", all, got)
 		}
-	}
-}
-
-func TestConditionLogsLastingReasonsOnce(t *testing.T) {
-	var c condition
-	var logged []string
-	for i, reason := range []string{"a", "a", "", "a", "b", "b", "b", "c", "", ""} {
-		if raised, cleared := c.update(reason, 3); raised || cleared {
-			logged = append(logged, fmt.Sprint(i, ":", reason))
-		}
-	}
-	if want := []string{"5:b", "7:c", "8:"}; !slices.Equal(logged, want) {
-		t.Errorf("logged %v, want %v", logged, want)
 	}
 }

@@ -175,7 +175,7 @@ func (s *shards) start(ctx context.Context, img *image.Image) error {
 	if err := s.b.openShardListeners(ctx); err != nil {
 		return err
 	}
-	s.b.health.setPhase("catching up with the shard leaders")
+	s.b.health.SetPhase("catching up with the shard leaders")
 	if err := s.catchUp(ctx); err != nil {
 		return err
 	}
@@ -198,7 +198,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	}
 	s.opening = &recovery.Tracker{}
 	if !s.started {
-		s.b.health.setRecovering(shard.Name, s.opening.Progress)
+		s.b.health.SetRecovering(shard.Name, s.opening.Progress)
 	}
 	dir := s.b.dirs.place(shard.ID)
 	c := rocketcore.Config{

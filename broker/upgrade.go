@@ -12,7 +12,7 @@ import (
 func (b *Broker) withUpgrades(c kraft.Config) kraft.Config {
 	c.Version, c.InitialLevel = b.opts.Version, b.opts.Cluster.InitialFeatureLevel
 	c.FinalizeDelay = func() time.Duration { return b.now().Cluster.FinalizeDelay }
-	c.Stopping = b.health.stopping
+	c.Stopping = b.health.Stopping
 	b.metrics.GaugeFunc("duolog_feature_level", "Feature level of the cluster.", func() float64 {
 		if meta := b.metadata.Load(); meta != nil {
 			return float64(meta.Image().FeatureLevel())

@@ -41,7 +41,7 @@ func TestPlannedStopBlocksFinalization(t *testing.T) {
 	o := testOptions(vfs.NewMemory())
 	o.Cluster.InitialFeatureLevel = controller.FinalizationLevel - 1
 	b := open(t, o)
-	b.health.setStopping()
+	b.health.SetStopping()
 	if err := b.FinalizeUpgrade(testContext(t)); !errors.Is(err, controller.ErrUpgradeBlocked) {
 		t.Errorf("finalizing during a stop: %v", err)
 	}

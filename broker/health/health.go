@@ -1,4 +1,6 @@
-package broker
+// Package health tracks the state that a node reports to its supervisor: the phase of its startup or shutdown, its
+// failure, and why it is degraded.
+package health
 
 import (
 	"cmp"
@@ -10,8 +12,8 @@ import (
 	"github.com/duolog/duolog/raftlog/recovery"
 )
 
-// health is the state behind /healthz and /readyz.
-type health struct {
+// State is the state behind /healthz and /readyz.
+type State struct {
 	mu       sync.Mutex    // guards the fields below
 	began    time.Time     // when the startup or shutdown began
 	phase    string        // the current startup or shutdown phase; empty: ready
@@ -22,17 +24,18 @@ type health struct {
 	unusable func() bool   // reports whether the node's own fault keeps it from serving clients; may be nil
 }
 
-func newHealth() *health { return &health{began: time.Now(), phase: "starting"} }
+// New returns the state of a node that is starting.
+func New() *State { return &State{began: time.Now(), phase: "starting"} }
 
-// setPhase records the phase that keeps the node from being ready.
-func (h *health) setPhase(phase string) {
+// SetPhase records the phase that keeps the node from being ready.
+func (h *State) SetPhase(phase string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.phase, h.progress = phase, nil
 }
 
-// setStopping records that the shutdown has begun.
-func (h *health) setStopping() {
+// SetStopping records that the shutdown has begun.
+func (h *State) SetStopping() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.phase = "stopping"
@@ -41,14 +44,14 @@ func (h *health) setStopping() {
 }
 
 // elapsed returns the duration of the startup or shutdown so far.
-func (h *health) elapsed() time.Duration {
+func (h *State) elapsed() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return time.Since(h.began)
 }
 
-// setRecovering records that a shard's log is being opened.
-func (h *health) setRecovering(shard string, progress func() recovery.Progress) {
+// SetRecovering records that a shard's log is being opened.
+func (h *State) SetRecovering(shard string, progress func() recovery.Progress) {
 	began := time.Now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -78,15 +81,18 @@ func recoveryProgress(p recovery.Progress, took time.Duration) string {
 	return text
 }
 
-func (h *health) ready() { h.setPhase("") }
+// SetReady ends the startup.
+func (h *State) SetReady() { h.SetPhase("") }
 
-func (h *health) fail(err error) {
+// Fail records a fatal error.
+func (h *State) Fail(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.failure = err
 }
 
-func (h *health) state() (phase string, failure error) {
+// Phase returns the phase with its progress, or "" if the node is ready, and the fatal error.
+func (h *State) Phase() (phase string, failure error) {
 	h.mu.Lock()
 	phase = h.phase
 	describe := h.progress
@@ -100,22 +106,22 @@ func (h *health) state() (phase string, failure error) {
 	return phase, failure
 }
 
-// setDegradedCheck sets the function that describes why a serving node is degraded.
-func (h *health) setDegradedCheck(lacks func() string) {
+// SetDegradedCheck sets the function that describes why a serving node is degraded.
+func (h *State) SetDegradedCheck(lacks func() string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.degraded = lacks
 }
 
-// setReadinessCheck sets the functions that describe why a serving node cannot be relied on, and report whether it
+// SetReadinessCheck sets the functions that describe why a serving node cannot be relied on, and report whether it
 // cannot even serve clients.
-func (h *health) setReadinessCheck(awaits func() string, unusable func() bool) {
+func (h *State) SetReadinessCheck(awaits func() string, unusable func() bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.unready, h.unusable = awaits, unusable
 }
 
-func (h *health) isUnusable() bool {
+func (h *State) isUnusable() bool {
 	h.mu.Lock()
 	check := h.unusable
 	h.mu.Unlock()
@@ -123,7 +129,7 @@ func (h *health) isUnusable() bool {
 }
 
 // runCheck calls one of the check functions. It returns "" if the function is not set yet.
-func (h *health) runCheck(which *func() string) string {
+func (h *State) runCheck(which *func() string) string {
 	h.mu.Lock()
 	check := *which
 	h.mu.Unlock()
@@ -133,53 +139,47 @@ func (h *health) runCheck(which *func() string) string {
 	return check()
 }
 
-// serveHealthz reports whether the process is alive and has not failed. A supervisor should restart it otherwise.
-func (h *health) serveHealthz(w http.ResponseWriter, _ *http.Request) {
-	if _, failure := h.state(); failure != nil {
-		writeText(w, http.StatusServiceUnavailable, "failed: "+failure.Error())
-		return
+// Liveness reports whether the process is alive and has not failed. A supervisor should restart it otherwise.
+func (h *State) Liveness() (status int, text string) {
+	if _, failure := h.Phase(); failure != nil {
+		return http.StatusServiceUnavailable, "failed: " + failure.Error()
 	}
-	text := "ok"
+	text = "ok"
 	if description := h.runCheck(&h.degraded); description != "" {
 		text += ", but " + description
 	}
-	writeText(w, http.StatusOK, text)
+	return http.StatusOK, text
 }
 
-// servesClients is the query parameter that makes /readyz report only whether this node serves clients. A supervisor
-// that restarts unready nodes must not do so because other nodes are down or replicas are catching up.
-const servesClients = "clients"
-
-// serveReadyz reports whether the node serves clients and, as far as this node is concerned, another node can safely be
-// stopped.
-func (h *health) serveReadyz(w http.ResponseWriter, r *http.Request) {
-	phase, failure := h.state()
-	switch {
-	case failure != nil:
-		writeText(w, http.StatusServiceUnavailable, "failed: "+failure.Error())
-	case phase != "":
-		text := fmt.Sprintf("not ready: %s, for %v so far", phase, h.elapsed().Round(time.Millisecond))
+// Readiness reports whether the node serves clients and, as far as this node is concerned, another node can safely be
+// stopped. With clientsOnly it reports only the former: a supervisor that restarts unready nodes must not do so because
+// other nodes are down or replicas are catching up.
+func (h *State) Readiness(clientsOnly bool) (status int, text string) {
+	phase, failure := h.Phase()
+	if failure != nil {
+		return http.StatusServiceUnavailable, "failed: " + failure.Error()
+	}
+	if phase != "" {
+		text = fmt.Sprintf("not ready: %s, for %v so far", phase, h.elapsed().Round(time.Millisecond))
 		if description := h.runCheck(&h.degraded); description != "" {
 			text += "; " + description
 		}
-		writeText(w, http.StatusServiceUnavailable, text)
-	default:
-		awaits := h.runCheck(&h.unready)
-		lacks := h.runCheck(&h.degraded)
-		switch {
-		case awaits != "" && (!r.URL.Query().Has(servesClients) || h.isUnusable()):
-			writeText(w, http.StatusServiceUnavailable, "not ready: "+awaits)
-		case cmp.Or(lacks, awaits) != "":
-			writeText(w, http.StatusOK, "ready, but "+cmp.Or(lacks, awaits))
-		default:
-			writeText(w, http.StatusOK, "ready")
-		}
+		return http.StatusServiceUnavailable, text
 	}
+	awaits := h.runCheck(&h.unready)
+	lacks := h.runCheck(&h.degraded)
+	switch {
+	case awaits != "" && (!clientsOnly || h.isUnusable()):
+		return http.StatusServiceUnavailable, "not ready: " + awaits
+	case cmp.Or(lacks, awaits) != "":
+		return http.StatusOK, "ready, but " + cmp.Or(lacks, awaits)
+	}
+	return http.StatusOK, "ready"
 }
 
-// stopping reports whether the node is shutting down. It then logs no outage: the whole cluster may be shutting down,
+// Stopping reports whether the node is shutting down. It then logs no outage: the whole cluster may be shutting down,
 // and otherwise the remaining nodes report it.
-func (h *health) stopping() bool {
+func (h *State) Stopping() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.phase == "stopping"
