@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/broker/health"
+	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/loglimit"
 	"github.com/duolog/duolog/internal/metrics"
@@ -34,8 +35,8 @@ type Broker struct {
 	metrics    *metrics.Registry
 	health     *health.State
 	contact    contact
-	dirs       *logDirs
-	disk       *diskWatch // of the data directory
+	dirs       *logdirs.Set
+	disks      map[*logdirs.Dir]*diskFitness
 	integrity  *integrity.Tracker
 	scrubber   *scrubber
 	settings   *settings
@@ -117,7 +118,14 @@ func Open(ctx context.Context, o config.Options, web func(*API) http.Handler) (*
 func openOnce(ctx context.Context, o config.Options, web func(*API) http.Handler) (*Broker, error) {
 	b := &Broker{opts: o, log: o.Logger, metrics: metrics.New(), health: health.New(), failed: make(chan struct{})}
 	b.opts.FixMessageCapacity()
-	b.web, b.dirs = web, newLogDirs(b)
+	b.web = web
+	b.dirs = logdirs.New(logdirs.Config{
+		Options: &b.opts, Current: b.now, Identity: func() kraft.Identity { return b.meta.Identity() },
+	})
+	b.disks = map[*logdirs.Dir]*diskFitness{}
+	for _, d := range b.dirs.All() {
+		b.disks[d] = &diskFitness{activity: &d.Activity}
+	}
 	b.integrity = newIntegrity(&b.opts, b.metrics)
 	b.scrubber = newScrubber(b)
 	b.settings = newSettings(b)
@@ -154,7 +162,7 @@ func (b *Broker) openUnlessFailed(ctx context.Context) error {
 
 // open runs the startup steps in order. Close undoes the completed ones.
 func (b *Broker) open(ctx context.Context) error {
-	if err := b.dirs.lock(); err != nil {
+	if err := b.dirs.Lock(); err != nil {
 		return err
 	}
 	var err error
@@ -176,12 +184,8 @@ func (b *Broker) open(ctx context.Context) error {
 	b.writeHTTPFile()
 	// A start that waits for disk space must end when it is cancelled.
 	defer context.AfterFunc(ctx, b.stopSpaceWaits)()
-	for _, d := range b.dirs.all {
-		d.disk = newDiskWatch(b.spaceWaits, b.opts, d.path, b.now)
-		b.run(d.disk.watch)
-	}
-	b.disk = b.dirs.all[0].disk
-	registerDiskMetrics(b.metrics, b.dirs.fullest)
+	b.dirs.WatchDisks(b.spaceWaits, b.run)
+	b.dirs.RegisterMetrics(b.metrics)
 
 	if _, any := b.certificateExpiry(); any {
 		b.metrics.GaugeFunc("duolog_certificate_end_timestamp_seconds",
@@ -210,11 +214,11 @@ func (b *Broker) open(ctx context.Context) error {
 	b.health.SetPhase("opening the metadata log")
 	meta, err := kraft.Open(ctx, b.withUpgrades(b.withPlacement(b.quorum())))
 	if err != nil {
-		return b.explainStaleDirectory(err)
+		return b.dirs.ExplainStaleDirectory(err)
 	}
 	b.meta = meta
 	b.metadata.Store(meta)
-	for _, d := range b.dirs.all {
+	for _, d := range b.dirs.All() {
 		b.run(func(ctx context.Context) { b.sampleDisk(ctx, d) })
 		b.run(func(ctx context.Context) { b.checkDisk(ctx, d) })
 	}
@@ -227,7 +231,8 @@ func (b *Broker) open(ctx context.Context) error {
 			}
 			return 0
 		})
-	b.failWith(meta.Failed(), "metadata log", func() error { return b.explainStaleDirectory(meta.Status().Failed) })
+	b.failWith(meta.Failed(), "metadata log",
+		func() error { return b.dirs.ExplainStaleDirectory(meta.Status().Failed) })
 	b.run(func(ctx context.Context) {
 		if err := meta.Forked(ctx); err != nil {
 			b.fail(err)
@@ -247,8 +252,8 @@ func (b *Broker) open(ctx context.Context) error {
 	if b.peers != nil {
 		b.peers.mesh.Handle(serviceShard, b.shards.handleForward)
 	}
-	for _, d := range b.dirs.all { // catching up may need space
-		b.run(func(ctx context.Context) { d.disk.relieve(ctx, b.shards.relieve) })
+	for _, d := range b.dirs.All() { // catching up may need space
+		b.run(func(ctx context.Context) { d.Disk.Relieve(ctx, b.shards.relieve) })
 	}
 	b.metrics.Rows(b.shards.reportDirs)
 	b.metrics.Rows(b.shards.reportUsage)
@@ -263,7 +268,7 @@ func (b *Broker) open(ctx context.Context) error {
 	b.run(b.shards.follow)
 	b.run(func(ctx context.Context) { b.shards.leaders.Run(ctx, b.shards.lead) })
 	b.run(b.shards.watchOutage)
-	for _, d := range b.dirs.all[1:] {
+	for _, d := range b.dirs.All()[1:] {
 		b.run(func(ctx context.Context) { b.shards.watchDir(ctx, d) })
 	}
 	b.run(b.scrubber.run)
@@ -326,15 +331,15 @@ func (b *Broker) awaitShards(ctx context.Context) error {
 func (b *Broker) quorum() kraft.Config {
 	c := kraft.Config{
 		FS: b.opts.FS, Dir: b.opts.DataDir, NodeID: image.NodeID(b.opts.NodeID), Rack: b.opts.Rack, Role: b.opts.Role,
-		ClusterID: b.opts.Cluster.ID, NewClusterID: b.opts.Cluster.NewID, Previous: b.dirs.previous(),
+		ClusterID: b.opts.Cluster.ID, NewClusterID: b.opts.Cluster.NewID, Previous: b.dirs.Previous(),
 		Logger:  b.log,
 		Metrics: b.metrics.Labeled("log", "metadata"),
 	}
 	c.Options.Log.Now, c.Options.ShardsPerNode = b.opts.Now, b.opts.Placement.ShardsPerNode
 	c.Options.Log.Integrity = b.integrity
-	c.Options.Log.Space, c.Options.Log.UseReserve = b.disk.monitor, true
-	dataDir := b.dirs.all[0]
-	c.Options.Log.Activity, c.Options.Log.Unfit = &dataDir.fitness.activity, b.avoidsElections(dataDir)
+	c.Options.Log.Space, c.Options.Log.UseReserve = b.dirs.Data().Disk.Monitor, true
+	dataDir := b.dirs.Data()
+	c.Options.Log.Activity, c.Options.Log.Unfit = &dataDir.Activity, b.avoidsElections(dataDir)
 	if b.peers != nil {
 		c.Network, c.Address = b.peers, b.peerAddress()
 	}
@@ -449,7 +454,7 @@ func (b *Broker) close() error {
 		b.removeHTTPFile()
 		errs = append(errs, b.http.close())
 	}
-	return errors.Join(append(errs, b.dirs.unlock())...)
+	return errors.Join(append(errs, b.dirs.Unlock())...)
 }
 
 // hideShare limits fencing to a fifth of the drain timeout, because the metadata quorum may already have stopped.

@@ -189,13 +189,13 @@ func TestFullDiskRejectsWrites(t *testing.T) {
 	b := open(t, testOptions(fs))
 	topic := ensure(t, b, "orders", 1)
 	fs.set(3, nil)
-	b.disk.measure()
+	b.dirs.Data().Disk.Measure()
 	if err := put(t, b, topic, 0); !errors.Is(err, rocketcore.ErrDiskFull) ||
 		!strings.Contains(err.Error(), "97 % full") {
 		t.Errorf("an append on a full disk gives %v", err)
 	}
 	fs.set(50, nil)
-	b.disk.measure()
+	b.dirs.Data().Disk.Measure()
 	if err := put(t, b, topic, 0); err != nil {
 		t.Error(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/kraft/image"
@@ -40,13 +41,13 @@ type topicUsage struct {
 
 // reportUsage reports disk usage by topic. Unlike other topic metrics, it includes follower replicas.
 func (s *shards) reportUsage(show metrics.Show) {
-	disk := s.b.dirs.fullest().monitor.State()
+	disk := s.b.dirs.Fullest().Disk.Monitor.State()
 	if disk.Level == diskspace.Normal && disk.UsedPercent < disk.HighPercent-DiskAdvicePercent {
 		return
 	}
 	var data int64
 	for id, store := range *s.open.Load() {
-		if s.b.dirs.of(id).disk == s.b.dirs.fullest() {
+		if s.b.dirs.Of(id) == s.b.dirs.Fullest() {
 			data += store.Space().DiskBytes()
 		}
 	}
@@ -87,4 +88,21 @@ func (s *shards) usage(ctx context.Context) (all []topicUsage) {
 		return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.topic, b.topic))
 	})
 	return all
+}
+
+// relieve runs one round of reclaiming in a disk's shards that need it; see logdirs.Disk.Relieve. Shards take turns,
+// because they share the reserve.
+func (s *shards) relieve(ctx context.Context, d *logdirs.Disk) (dropped int64, more bool) {
+	for id, store := range *s.open.Load() {
+		if s.b.dirs.Of(id).Disk != d || d.Monitor.State().Level == diskspace.Normal && !store.Log().FollowerStarved() {
+			continue
+		}
+		again, err := store.Space().Relieve(ctx)
+		if err != nil && ctx.Err() == nil {
+			d.WarnReliefFailed(id, err)
+		}
+		dropped += store.Space().Dropped()
+		more = more || again
+	}
+	return dropped, more
 }

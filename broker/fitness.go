@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/metrics"
 )
@@ -114,8 +115,8 @@ func describeProblem(p stats.Problem, measurement string) string {
 }
 
 // fitness returns the state that applies to the replicas in a directory.
-func (b *Broker) fitness(d *logDir) fitnessState {
-	disk := d.fitness.verdict.state()
+func (b *Broker) fitness(d *logdirs.Dir) fitnessState {
+	disk := b.disks[d].verdict.state()
 	cluster := b.contact.verdict.state()
 	switch {
 	case disk.persists, disk.unfit() && !cluster.unfit():
@@ -127,7 +128,7 @@ func (b *Broker) fitness(d *logDir) fitnessState {
 }
 
 // avoidsElections implements raftlog.Options.Unfit for the replicas in a directory.
-func (b *Broker) avoidsElections(d *logDir) func() bool {
+func (b *Broker) avoidsElections(d *logdirs.Dir) func() bool {
 	return func() bool {
 		s := b.fitness(d)
 		return s.unfit() || s.probation > 0
@@ -136,8 +137,8 @@ func (b *Broker) avoidsElections(d *logDir) func() bool {
 
 // fitnessStates returns the states of all verdicts. Disks come first, because they can cause the other problems.
 func (b *Broker) fitnessStates() (all []fitnessState) {
-	for _, d := range b.dirs.all {
-		all = append(all, d.fitness.verdict.state())
+	for _, d := range b.dirs.All() {
+		all = append(all, b.disks[d].verdict.state())
 	}
 	return append(all, b.contact.verdict.state())
 }
@@ -195,18 +196,18 @@ func (b *Broker) reportFitness(show metrics.Show) {
 	}
 	cluster := b.contact.verdict.state()
 	probation := cluster.probation
-	for _, d := range b.dirs.all {
-		disk := d.fitness.verdict.state()
-		row(disk, stats.DiskHung, d.absolute)
-		row(disk, stats.DiskSlow, d.absolute)
+	for _, d := range b.dirs.All() {
+		disk := b.disks[d].verdict.state()
+		row(disk, stats.DiskHung, d.Absolute)
+		row(disk, stats.DiskSlow, d.Absolute)
 		probation = max(probation, disk.probation)
 	}
 	for _, cause := range []stats.Cause{stats.Fenced, stats.StaleMetadata, stats.BrokenLink} {
 		row(cluster, cause, "")
 	}
 	show(nodeProbation, probation.Seconds())
-	for _, d := range b.dirs.all {
-		median, _ := d.fitness.syncTimes()
-		show(dirSyncTime, median.Seconds(), d.absolute)
+	for _, d := range b.dirs.All() {
+		median, _ := b.disks[d].syncTimes()
+		show(dirSyncTime, median.Seconds(), d.Absolute)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/diskactivity"
 	"github.com/duolog/duolog/internal/ticks"
@@ -35,7 +36,7 @@ const (
 
 // diskFitness measures the disk of a log directory.
 type diskFitness struct {
-	activity diskactivity.Tracker
+	activity *diskactivity.Tracker
 	verdict  verdict
 
 	mu      sync.Mutex
@@ -72,12 +73,12 @@ func (f *diskFitness) highEstimate() time.Duration {
 func farSlower(own, other time.Duration) bool { return own >= slowSync && own >= slowRatio*other }
 
 // sampleDisk measures a directory's sync time until ctx is done or the directory is offline.
-func (b *Broker) sampleDisk(ctx context.Context, d *logDir) {
+func (b *Broker) sampleDisk(ctx context.Context, d *logdirs.Dir) {
 	interval := sampleInterval
 	if b.peers == nil {
-		interval = dirProbeInterval // the result is only reported
+		interval = logdirs.ProbeInterval // the result is only reported
 	}
-	for pause := interval; !d.offline(); {
+	for pause := interval; !d.Offline(); {
 		due := time.Now().Add(pause)
 		select {
 		case <-time.After(pause):
@@ -85,15 +86,15 @@ func (b *Broker) sampleDisk(ctx context.Context, d *logDir) {
 			return
 		}
 		woken := time.Now()
-		took, ok := d.fitness.activity.TakeSyncTime()
+		took, ok := d.Activity.TakeSyncTime()
 		if !ok || b.peers == nil { // at the long interval, a skipped test write would delay the detection of a hang
-			_ = b.dirs.probe(d) // watchDir and the logs handle a failed disk
-			took, ok = d.fitness.activity.TakeSyncTime()
+			_ = b.dirs.Probe(d) // watchDir and the logs handle a failed disk
+			took, ok = d.Activity.TakeSyncTime()
 		}
 		if !ok {
 			took = time.Since(woken) // an old sample must not outlive a hang
 		}
-		d.fitness.addSample(max(took-schedulingFactor*woken.Sub(due), 0))
+		b.disks[d].addSample(max(took-schedulingFactor*woken.Sub(due), 0))
 		pause = max(interval-time.Since(woken), interval/10)
 	}
 }
@@ -101,42 +102,42 @@ func (b *Broker) sampleDisk(ctx context.Context, d *logDir) {
 // diskCheck is the state of the periodic check of one log directory.
 type diskCheck struct {
 	b   *Broker
-	dir *logDir
+	dir *logdirs.Dir
 
 	blockedChecks, slowChecks int           // consecutive checks with that finding
 	peerSyncTime              time.Duration // as last reported
 }
 
 // checkDisk keeps a directory's verdict up to date until ctx is done.
-func (b *Broker) checkDisk(ctx context.Context, d *logDir) {
+func (b *Broker) checkDisk(ctx context.Context, d *logdirs.Dir) {
 	c := &diskCheck{b: b, dir: d}
 	for range ticks.Every(ctx, fitnessInterval) {
-		current := d.fitness.verdict.state().problem.Cause
+		current := b.disks[d].verdict.state().problem.Cause
 		var problem stats.Problem
 		var measurement string
 		switch {
-		case d.offline(): // it has no replicas any more, and is reported as offline
+		case d.Offline(): // it has no replicas any more, and is reported as offline
 		case c.hung(current == stats.DiskHung):
-			problem = stats.Problem{Cause: stats.DiskHung, Dir: d.absolute}
-			measurement = fmt.Sprintf("a write or sync has taken %v", d.fitness.highEstimate().Round(time.Second))
+			problem = stats.Problem{Cause: stats.DiskHung, Dir: d.Absolute}
+			measurement = fmt.Sprintf("a write or sync has taken %v", b.disks[d].highEstimate().Round(time.Second))
 		case c.slow(ctx, current != ""):
-			problem = stats.Problem{Cause: stats.DiskSlow, Dir: d.absolute}
+			problem = stats.Problem{Cause: stats.DiskSlow, Dir: d.Absolute}
 			measurement = fmt.Sprintf("a sync takes %v here and %v there",
-				d.fitness.lowEstimate().Round(time.Millisecond), c.peerSyncTime.Round(100*time.Microsecond))
+				b.disks[d].lowEstimate().Round(time.Millisecond), c.peerSyncTime.Round(100*time.Microsecond))
 		}
-		b.recordFitness(&d.fitness.verdict, problem, measurement)
+		b.recordFitness(&b.disks[d].verdict, problem, measurement)
 	}
 }
 
 // hung reports whether an operation is blocked. A write that waits for free space is not the disk's fault.
 func (c *diskCheck) hung(wasHung bool) bool {
-	blocked := c.dir.fitness.activity.Blocked()
-	if c.dir.disk.monitor.Waiting() > 0 {
+	blocked := c.dir.Activity.Blocked()
+	if c.dir.Disk.Monitor.Waiting() > 0 {
 		blocked = 0
 	}
 	c.blockedChecks = countIf(c.blockedChecks, blocked >= hungAfter-(confirmChecks-1)*fitnessInterval)
 	if wasHung { // a disk that completes a sync every few seconds does not recover each time
-		_, latest := c.dir.fitness.syncTimes()
+		_, latest := c.b.disks[c.dir].syncTimes()
 		return max(blocked, latest) >= hungAfter-fitnessInterval
 	}
 	return c.blockedChecks >= confirmChecks && blocked >= hungAfter
@@ -144,7 +145,7 @@ func (c *diskCheck) hung(wasHung bool) bool {
 
 // slow reports whether the disk is far slower than those of the other replicas of its logs.
 func (c *diskCheck) slow(ctx context.Context, wasUnfit bool) bool {
-	own := c.dir.fitness.lowEstimate()
+	own := c.b.disks[c.dir].lowEstimate()
 	if wasUnfit {
 		own *= 2
 	}
@@ -171,15 +172,15 @@ func countIf(count int, found bool) int {
 
 // peerSyncTime returns the median sync time of the other nodes' disks that hold the logs of a directory. Of two values
 // it returns the higher, because a commit without this disk needs both.
-func (b *Broker) peerSyncTime(ctx context.Context, d *logDir) (time.Duration, bool) {
+func (b *Broker) peerSyncTime(ctx context.Context, d *logdirs.Dir) (time.Duration, bool) {
 	requests := map[image.NodeID]fitnessRequest{}
-	if d == b.dirs.all[0] {
+	if d == b.dirs.Data() {
 		for _, voter := range b.quorumVoters() {
 			requests[voter] = fitnessRequest{}
 		}
 	}
 	for shard := range b.meta.Image().Shards() {
-		if _, kept := shard.KeptOn(b.id()); kept && b.dirs.of(shard.ID) == d {
+		if _, kept := shard.KeptOn(b.id()); kept && b.dirs.Of(shard.ID) == d {
 			for _, r := range shard.Replicas {
 				requests[r.Node] = fitnessRequest{Log: shard.UID[:]}
 			}
@@ -200,6 +201,6 @@ func (b *Broker) peerSyncTime(ctx context.Context, d *logDir) (time.Duration, bo
 
 // dataDirUnusable reports whether the data directory has been hung for so long that clients should avoid the node.
 func (b *Broker) dataDirUnusable() bool {
-	f := &b.dirs.all[0].fitness
+	f := b.disks[b.dirs.Data()]
 	return f.verdict.state().problem.Cause == stats.DiskHung && f.activity.Blocked() >= unusableAfter
 }

@@ -118,7 +118,7 @@ func (p *peers) handleFitness(_ context.Context, from peer.Identity, body []byte
 func (p *peers) replicaReport(log []byte) fitnessReport {
 	dir := p.b.dirOf(log)
 	state := p.b.fitness(dir)
-	report := fitnessReport{SyncTime: dir.fitness.highEstimate()}
+	report := fitnessReport{SyncTime: p.b.disks[dir].highEstimate()}
 	report.Probation = state.probation > 0 && !p.b.opts.Faults.Fitness.NoProbation
 	phase, failure := p.b.health.Phase()
 	switch {
@@ -127,7 +127,7 @@ func (p *peers) replicaReport(log []byte) fitnessReport {
 	case state.unfit():
 		report.Declines = state.problem.String()
 	default:
-		if err := cmp.Or(failure, p.checkReplica(log), dir.disk.full()); err != nil {
+		if err := cmp.Or(failure, p.checkReplica(log), dir.Disk.Full()); err != nil {
 			report.Declines = err.Error()
 		}
 	}

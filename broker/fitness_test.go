@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/memnet"
@@ -54,7 +55,8 @@ func virtualNodes(t *testing.T, count, voters int, change func(o *config.Options
 func hang(t *testing.T, disk *vfs.Fault) (release func()) {
 	hung, release := context.WithCancel(t.Context())
 	disk.BeforeOp(func(op vfs.Op) {
-		if op.Kind == vfs.OpSync && (strings.Contains(op.Name, "/log/") || strings.HasSuffix(op.Name, probeFile)) {
+		if op.Kind == vfs.OpSync &&
+			(strings.Contains(op.Name, "/log/") || strings.HasSuffix(op.Name, logdirs.ProbeFile)) {
 			<-hung.Done()
 		}
 	})

@@ -58,8 +58,8 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 	rocket := rocketcompat.New(rocketcompat.Config{
 		Service: s, Clients: f.clients, Locks: s.Coordinators, Host: handler.Host{
 			Settings: b.settings, Backups: b.backups, Elections: node{b}, ReleasePort: b.GiveUpPort,
-			Disk:   func() handler.DiskSpace { return b.dirs.fullest().space() },
-			Export: (&exporter{b: b}).write, MQTT: f.mqtt, Mirrors: mirrors,
+			Disk:   func() handler.DiskSpace { return b.dirs.Fullest().Disk.Space() },
+			Export: (&exporter{fs: b.opts.FS, dataDir: b.opts.DataDir}).write, MQTT: f.mqtt, Mirrors: mirrors,
 		},
 	})
 	connections := remoting.DefaultOptions()

@@ -57,7 +57,7 @@ func (l *leadership) transfer(ctx context.Context) {
 			healthySince = time.Time{}
 			continue
 		}
-		if l.dir.disk.full() != nil {
+		if l.dir.Disk.Full() != nil {
 			l.transferToAny(ctx, shard, shard.Replicas, "disk full", stats.Problem{})
 		}
 		if !l.hasKafkaListener(l.b.id()) {
@@ -102,13 +102,13 @@ func transferTo(ctx context.Context, log *raftlog.Log, to image.Replica) error {
 // yieldQuorum runs while this node leads the metadata quorum, and transfers that leadership if the disk of the data
 // directory cannot keep up. The leader of the quorum has none of the other problems.
 func (b *Broker) yieldQuorum(ctx context.Context, _ raftlog.Term) {
-	log, dir := b.meta.Log(), b.dirs.all[0]
+	log, dir := b.meta.Log(), b.dirs.Data()
 	for range ticks.Every(ctx, transferInterval) {
-		state := dir.fitness.verdict.state()
+		state := b.disks[dir].verdict.state()
 		reason := "node is unfit to lead"
 		switch {
 		case state.persists:
-		case log.Stalled() && dir.disk.monitor.Waiting() > 0:
+		case log.Stalled() && dir.Disk.Monitor.Waiting() > 0:
 			reason = "disk full"
 		default:
 			continue
@@ -177,7 +177,7 @@ func (l *leadership) handBack(ctx context.Context, shard *image.Shard, healthySi
 	if !ok || report.Probation || report.SyncTime >= maxTargetSync {
 		return time.Time{}
 	}
-	if farSlower(report.SyncTime, l.dir.fitness.highEstimate()) {
+	if farSlower(report.SyncTime, l.b.disks[l.dir].highEstimate()) {
 		return time.Time{} // the preferred leader may not have noticed yet
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/service/leader"
@@ -17,14 +18,14 @@ type leadership struct {
 	*shards
 	id    image.ShardID
 	store *rocketcore.Store
-	dir   *logDir
+	dir   *logdirs.Dir
 	term  uint64
 }
 
 // lead is the broker's own task as the leader of a shard.
 func (s *shards) lead(ctx context.Context, term leader.Term) {
 	s.again.Notify() // the previous leader may have left queues to open or delete
-	l := &leadership{s, term.Shard, term.Store, s.b.dirs.of(term.Shard), term.Number}
+	l := &leadership{s, term.Shard, term.Store, s.b.dirs.Of(term.Shard), term.Number}
 	tasks := append(s.b.remote.leaderTasks(l.id, l.store), l.report)
 	if s.b.peers != nil {
 		tasks = append(tasks, l.reconfigure, l.reportInSync, l.transfer)
@@ -75,7 +76,7 @@ func (s *shards) reportAll(ctx context.Context) error {
 	for id, store := range *s.open.Load() {
 		for store.Log().Serving() {
 			term, _ := store.Leadership()
-			err := (&leadership{s, id, store, s.b.dirs.of(id), term}).reportOnce(ctx)
+			err := (&leadership{s, id, store, s.b.dirs.Of(id), term}).reportOnce(ctx)
 			if err == nil {
 				break
 			}

@@ -1,30 +1,19 @@
 package broker
 
 import (
-	"math"
-
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/kafkacompat"
 )
 
-// space returns the free and total bytes of a directory's disk, or -1 if they are unknown.
-func (b *Broker) space(dir string) (free, total int64) {
-	f, t, err := b.opts.FS.Space(dir)
-	if err != nil {
-		return -1, -1
-	}
-	return int64(min(f, math.MaxInt64)), int64(min(t, math.MaxInt64))
-}
-
 // LogDirs describes the node's log directories.
 func (n node) LogDirs() (all []kafkacompat.LogDir) {
-	for _, d := range n.b.dirs.all {
-		out := kafkacompat.LogDir{Path: d.absolute, Offline: d.offline(), Free: -1, Total: -1}
+	for _, d := range n.b.dirs.All() {
+		out := kafkacompat.LogDir{Path: d.Absolute, Offline: d.Offline(), Free: -1, Total: -1}
 		if !out.Offline {
-			out.Free, out.Total = n.b.space(d.path)
+			out.Free, out.Total = d.Space()
 		}
 		for id := range *n.b.shards.open.Load() {
-			if n.b.dirs.of(id) == d {
+			if n.b.dirs.Of(id) == d {
 				out.Shards = append(out.Shards, id)
 			}
 		}
@@ -35,14 +24,9 @@ func (n node) LogDirs() (all []kafkacompat.LogDir) {
 
 // fullestDir is node.DataDir for the directory that is closest to rejecting writes.
 func (b *Broker) fullestDir() (dir string, free, total int64) {
-	fullest := b.dirs.fullest()
-	for _, d := range b.dirs.all {
-		if d.disk == fullest {
-			dir = d.absolute
-		}
-	}
-	free, total = b.space(fullest.dir)
-	return dir, free, total
+	d := b.dirs.Fullest()
+	free, total = d.Space()
+	return d.Absolute, free, total
 }
 
 func dirFamily(name, help string) *metrics.Family {
@@ -77,7 +61,7 @@ func (s *shards) reportDirs(show metrics.Show) {
 // lostReplicas returns the names of the shards whose local replica is missing.
 func (s *shards) lostReplicas() (names []string) {
 	for shard := range s.b.meta.Image().Shards() {
-		if r, kept := shard.KeptOn(s.b.id()); kept && s.b.dirs.missing(shard.ID, r) != nil {
+		if r, kept := shard.KeptOn(s.b.id()); kept && s.b.dirs.Missing(shard.ID, r) != nil {
 			names = append(names, shard.Name)
 		}
 	}

@@ -73,8 +73,9 @@ func (n node) Propose(ctx context.Context, cmd controller.Command) (any, error) 
 
 // DataDir returns the data directory and the free and total bytes of its disk, or -1 if they are unknown.
 func (n node) DataDir() (dir string, free, total int64) {
-	free, total = n.b.space(n.b.opts.DataDir)
-	return n.b.dirs.all[0].absolute, free, total
+	d := n.b.dirs.Data()
+	free, total = d.Space()
+	return d.Absolute, free, total
 }
 
 // quorumTimeout limits the status request to the quorum leader.

@@ -73,7 +73,7 @@ func (s *shards) findOutage() *outage {
 		o.shards[shard.ID], o.names = true, append(o.names, shard.Name)
 		if _, here := s.store(shard.ID); here {
 			o.local = true
-		} else if own, kept := shard.KeptOn(s.b.id()); kept && s.b.dirs.missing(shard.ID, own) != nil {
+		} else if own, kept := shard.KeptOn(s.b.id()); kept && s.b.dirs.Missing(shard.ID, own) != nil {
 			o.lost = true
 		}
 		for _, r := range shard.Replicas {
@@ -117,7 +117,7 @@ func (s *shards) acceptsWrites(shard *image.Shard, down []image.NodeID) bool {
 		case !s.b.meta.QuorumReachable() || member && !shard.Lags(own):
 			return false
 		}
-	} else if own, kept := shard.KeptOn(s.b.id()); kept && s.b.dirs.missing(shard.ID, own) != nil {
+	} else if own, kept := shard.KeptOn(s.b.id()); kept && s.b.dirs.Missing(shard.ID, own) != nil {
 		// A node can stop before it has reported its leadership of a new shard.
 		ledElsewhere := shard.Leader != own.Node && shard.Leader != image.NoNode
 		if !ledElsewhere {
@@ -206,7 +206,7 @@ func (s *shards) stopBlocker() string {
 		return strings.Join(reasons, "; ")
 	}
 	lagging := s.catchingUp()
-	if full := s.b.dirs.fullDisks(); lagging != "" && full != "" {
+	if full := s.b.dirs.FullDisks(); lagging != "" && full != "" {
 		return full + "; " + lagging // a replica cannot catch up on a full disk
 	}
 	return lagging
@@ -229,7 +229,7 @@ func (b *Broker) degradedReason() string {
 		quorum = leaderlessQuorum // partitions already includes the remedy
 	}
 	reasons := []string{
-		b.unfitReason(), b.dirs.problem(), b.dirs.fullDisks(), partitions, quorum, b.connections.problem(),
+		b.unfitReason(), b.dirs.Problem(), b.dirs.FullDisks(), partitions, quorum, b.connections.problem(),
 	}
 	return strings.Join(slices.DeleteFunc(reasons, func(s string) bool { return s == "" }), "; ")
 }
@@ -253,7 +253,7 @@ func (b *Broker) quorumProblem() string {
 		}
 		err := b.peers.mesh.ConnError(int32(v))
 		if rejected := (*peer.RejectedError)(nil); errors.As(err, &rejected) {
-			return fmt.Sprintf("node %d rejects this node: %s", v, b.withCommand(rejected.Message)) +
+			return fmt.Sprintf("node %d rejects this node: %s", v, b.dirs.WithCommand(rejected.Message)) +
 				b.peers.addressAdvice(v)
 		}
 		if err != nil {

@@ -174,12 +174,12 @@ func TestRemovedNodeRestarts(t *testing.T) {
 // A node restarted from a stale copy of its data gets an error with the remedy.
 func TestStaleMetadataLogAdvice(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
-	err := b.explainStaleDirectory(fmt.Errorf("metadata log: %w", raftlog.ErrUnclean))
+	err := b.dirs.ExplainStaleDirectory(fmt.Errorf("metadata log: %w", raftlog.ErrUnclean))
 	if !errors.Is(err, raftlog.ErrUnclean) || !strings.Contains(err.Error(),
 		"while the other nodes are running, start it with an empty data directory (mv ") {
 		t.Error(err)
 	}
-	if err := b.explainStaleDirectory(io.EOF); err != io.EOF {
+	if err := b.dirs.ExplainStaleDirectory(io.EOF); err != io.EOF {
 		t.Error(err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/internal/loglimit"
 	"github.com/duolog/duolog/internal/memory"
 	"github.com/duolog/duolog/internal/metrics"
@@ -194,14 +195,14 @@ func (p *peers) accept(remote peer.Identity) error {
 		m, member := q.Member(image.NodeID(remote.Node))
 		if !member {
 			return fmt.Errorf("node %d was removed from the cluster; to rejoin, stop it and %s", remote.Node,
-				emptyDirAdvice)
+				logdirs.EmptyDirAdvice)
 		}
 		known = m.Directory
 	}
 	if known != remote.Directory {
 		return fmt.Errorf("node %d has data directory %s, but is registered with %s: either two nodes share this "+
 			"node.id, or the disk is stale; if it is, stop the node and %s",
-			remote.Node, image.FormatUUID(remote.Directory), image.FormatUUID(known), emptyDirAdvice)
+			remote.Node, image.FormatUUID(remote.Directory), image.FormatUUID(known), logdirs.EmptyDirAdvice)
 	}
 	return nil
 }

@@ -54,19 +54,9 @@ func (b *Broker) withPlacement(c kraft.Config) kraft.Config {
 	return c
 }
 
-// roomOn returns only the space below the low watermark, so that a new replica does not bring the disk near its limit.
-func (b *Broker) roomOn(d *logDir) int64 {
-	s := d.disk.monitor.State()
-	if s.Total <= 0 {
-		return placement.Unlimited
-	}
-	// An empty shard fits as long as writes are accepted.
-	return min(max(s.Free-s.Total/100*int64(100-b.now().LowWatermark()), smallShard), s.Writable)
-}
-
 // usage reports the free space of the directory that the next replica would get.
 func (b *Broker) usage() kraft.Usage {
-	u := kraft.Usage{Free: b.roomOn(b.dirs.next()), Shards: map[image.ShardID]int64{}}
+	u := kraft.Usage{Free: b.dirs.Room(), Shards: map[image.ShardID]int64{}}
 	u.NoPartitionBalancer = b.now().Placement.NoPartitionBalancer
 	if f := b.serving.Load(); f != nil {
 		u.Routes = f.clients.CachedRoutes()
@@ -80,6 +70,3 @@ func (b *Broker) usage() kraft.Usage {
 	}
 	return u
 }
-
-// smallShard is the size below which a shard may go to any node that accepts writes.
-const smallShard = 1 << 20

@@ -72,7 +72,7 @@ func (s *shards) watch(ctx context.Context, shard *image.Shard, store *rocketcor
 	if open, _ := s.store(shard.ID); reason == nil || ctx.Err() != nil || open != store {
 		return // closed deliberately
 	}
-	if s.b.dirs.failsWith(s.b.dirs.of(shard.ID), reason) {
+	if s.b.dirs.FailsWith(s.b.dirs.Of(shard.ID), reason) {
 		s.closeOffline()
 		return
 	}

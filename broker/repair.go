@@ -191,7 +191,7 @@ func (s *shards) repairClosed(ctx context.Context, shard *image.Shard, replica u
 	defer cancel()
 	s.b.run(func(context.Context) {
 		for range ticks.Every(ctx, time.Second) {
-			if !s.keeps(shard.ID, replica) || s.b.dirs.of(shard.ID).offline() {
+			if !s.keeps(shard.ID, replica) || s.b.dirs.Of(shard.ID).Offline() {
 				cancel()
 			}
 		}
@@ -206,7 +206,7 @@ func (s *shards) repairClosed(ctx context.Context, shard *image.Shard, replica u
 	if err != nil && !s.keeps(shard.ID, replica) {
 		s.b.log.Info("deleting a corrupt replica that its shard no longer has", "shard", shard.Name)
 		s.b.integrity.Forget(dir)
-		err = s.b.dirs.remove(shard.ID)
+		err = s.b.dirs.Remove(shard.ID)
 	}
 	if err != nil && s.b.ctx.Err() == nil {
 		s.failShard(shard.ID, fmt.Errorf("shard %s: %w", shard.Name, errors.Join(cause, err)))

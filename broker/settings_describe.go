@@ -56,7 +56,7 @@ func (b *Broker) describeSettings(h *configSnapshot) map[string]kafkacompat.Node
 			all[name] = c
 		}
 	}
-	if dirs := all["log.dirs"]; len(b.dirs.all) > 1 {
+	if dirs := all["log.dirs"]; len(b.dirs.All()) > 1 {
 		dirs.Values = slices.Clone(dirs.Values)
 		dirs.Values[0].Value = strings.Join(shown.LogDirs(), ",")
 		all[dirs.Name] = dirs
@@ -95,8 +95,8 @@ func (b *Broker) effectiveOptions(o *config.Options) config.Options {
 	shown := *o
 	shown.DataDir, _, _ = node{b}.DataDir()
 	shown.ExtraDirs, shown.Listeners = nil, nil
-	for _, d := range b.dirs.all[1:] {
-		shown.ExtraDirs = append(shown.ExtraDirs, d.absolute)
+	for _, d := range b.dirs.All()[1:] {
+		shown.ExtraDirs = append(shown.ExtraDirs, d.Absolute)
 	}
 	for i, advertised := range b.addresses(o) {
 		l := o.Listeners[i]

@@ -90,7 +90,7 @@ func (s *shards) openAll(img *image.Image) error {
 			continue
 		}
 		s.stored[shard.ID] = true
-		if cause := s.b.dirs.missing(shard.ID, replica); cause != nil {
+		if cause := s.b.dirs.Missing(shard.ID, replica); cause != nil {
 			s.rebuildInBackground(shard, replica, cause)
 			continue
 		}
@@ -147,7 +147,7 @@ func (s *shards) drop(shard *image.Shard) (err error) {
 		err = store.Close()
 	}
 	dir := s.dir(shard.ID)
-	if err := errors.Join(err, s.b.dirs.remove(shard.ID)); err != nil {
+	if err := errors.Join(err, s.b.dirs.Remove(shard.ID)); err != nil {
 		return fmt.Errorf("shard %s: %w", shard.Name, err)
 	}
 	delete(s.stored, shard.ID)
@@ -155,11 +155,11 @@ func (s *shards) drop(shard *image.Shard) (err error) {
 	return nil
 }
 
-func (s *shards) dir(id image.ShardID) string { return s.b.dirs.of(id).shardDir(id) }
+func (s *shards) dir(id image.ShardID) string { return s.b.dirs.Of(id).ShardDir(id) }
 
 // start opens the shards and their queues, and waits until this node's replicas are up to date.
 func (s *shards) start(ctx context.Context, img *image.Image) error {
-	stored, err := s.b.dirs.scan(img)
+	stored, err := s.b.dirs.Scan(img)
 	if err != nil {
 		return err
 	}
@@ -200,11 +200,11 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	if !s.started {
 		s.b.health.SetRecovering(shard.Name, s.opening.Progress)
 	}
-	dir := s.b.dirs.place(shard.ID)
+	dir := s.b.dirs.Place(shard.ID)
 	c := rocketcore.Config{
-		FS: s.b.opts.FS, Dir: dir.shardDir(shard.ID),
+		FS: s.b.opts.FS, Dir: dir.ShardDir(shard.ID),
 		UID: raftlog.UID(shard.UID), Replica: raftlog.ReplicaID(replica.ID), Bootstrap: initial,
-		Options: s.b.now().StoreOptions(), Disk: dir.disk.full, Cleaner: s.cleaner,
+		Options: s.b.now().StoreOptions(), Disk: dir.Disk.Full, Cleaner: s.cleaner,
 		Retention:     func(q message.Queue) rocketcore.RetentionPolicy { return s.retention(shard.ID, q) },
 		MergePacks:    func() bool { return controller.MergedPacks(s.b.meta.Image()) },
 		NumberChanges: func() bool { return controller.NumberedChanges(s.b.meta.Image()) },
@@ -214,8 +214,8 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		Opening: s.opening, InjectedFaults: s.b.opts.Faults.Store,
 	}
 	c.Options.Log.Integrity = s.b.integrity
-	c.Options.Log.Space = dir.disk.monitor
-	c.Options.Log.Activity, c.Options.Log.Unfit = &dir.fitness.activity, s.b.avoidsElections(dir)
+	c.Options.Log.Space = dir.Disk.Monitor
+	c.Options.Log.Activity, c.Options.Log.Unfit = &dir.Activity, s.b.avoidsElections(dir)
 	if s.b.peers != nil {
 		c.Transport = s.b.peers.Transport(c.UID, func(id raftlog.ReplicaID) image.NodeID {
 			return s.nodeOf(shard.ID, id)
@@ -229,10 +229,10 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		}
 	}
 	if err == nil {
-		if err = s.b.dirs.opened(shard.ID, replica.ID, dir); err != nil {
+		if err = s.b.dirs.Opened(shard.ID, replica.ID, dir); err != nil {
 			return errors.Join(err, store.Close())
 		}
-	} else if s.b.dirs.failsWith(dir, err) {
+	} else if s.b.dirs.FailsWith(dir, err) {
 		s.closeOffline()
 		s.again.Notify()
 		return nil
@@ -414,7 +414,7 @@ func (s *shards) catchUp(ctx context.Context) error {
 			err := awaitLeader(ctx, store)
 			open, _ := s.store(id)
 			if reason := store.Log().Failed(); s.canRecreate(reason) || s.canRepair(reason) || open != store ||
-				reason != nil && s.b.dirs.failsWith(s.b.dirs.of(id), reason) {
+				reason != nil && s.b.dirs.FailsWith(s.b.dirs.Of(id), reason) {
 				return // handled by follow
 			}
 			if err != nil && ctx.Err() != nil {

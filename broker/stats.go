@@ -15,7 +15,7 @@ import (
 func newStats(b *Broker) *stats.Collector {
 	return stats.New(b.ctx, stats.Node{
 		Options: b.now, Metadata: b.meta, DataDir: b.fullestDir, Listeners: b.clientListeners,
-		Disk:   func() *diskspace.Monitor { return b.dirs.fullest().monitor },
+		Disk:   func() *diskspace.Monitor { return b.dirs.Fullest().Disk.Monitor },
 		Stores: func() map[image.ShardID]*rocketcore.Store { return *b.shards.open.Load() },
 		Outage: func() (all, local int) {
 			o := cmp.Or(b.shards.outage.Load(), &outage{})

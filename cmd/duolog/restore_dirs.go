@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/backups"
+	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
@@ -56,7 +56,7 @@ func (r *restore) removeLeftovers(shards []backups.Shard, assigned map[image.Sha
 	}
 	for _, dir := range r.logDirs() {
 		_, removeErr := backups.RemoveOthers(r.fs, path.Join(dir, kraft.ShardsDir), needed)
-		err = errors.Join(err, removeErr, r.fs.RemoveAll(path.Join(dir, broker.LogDirManifestFile)),
+		err = errors.Join(err, removeErr, r.fs.RemoveAll(path.Join(dir, logdirs.ManifestFile)),
 			r.fs.RemoveAll(path.Join(dir, kraft.MetadataDir)))
 	}
 	return err
@@ -104,8 +104,8 @@ func (r *restore) logDirs() []string { return append([]string{r.dataDir}, r.extr
 // finishDirs syncs the shards. With several directories it lists them in a manifest, so that a node that is started
 // without one does not create empty shards.
 func (r *restore) finishDirs(cluster string, shards []backups.Shard, assigned map[image.ShardID]string) (err error) {
-	manifest := broker.LogDirManifest{
-		Cluster: cluster, Node: image.NodeID(r.node), Replicas: map[image.ShardID]broker.StoredReplica{},
+	manifest := logdirs.Manifest{
+		Cluster: cluster, Node: image.NodeID(r.node), Replicas: map[image.ShardID]logdirs.StoredReplica{},
 	}
 	for _, dir := range r.logDirs() {
 		full, err := filepath.Abs(dir)
@@ -117,7 +117,7 @@ func (r *restore) finishDirs(cluster string, shards []backups.Shard, assigned ma
 		manifest.Dirs = append(manifest.Dirs, full)
 		for _, s := range shards {
 			if assigned[s.ID] == dir {
-				manifest.Replicas[s.ID] = broker.StoredReplica{ID: uint64(s.Replica), Dir: full}
+				manifest.Replicas[s.ID] = logdirs.StoredReplica{ID: uint64(s.Replica), Dir: full}
 			}
 		}
 	}

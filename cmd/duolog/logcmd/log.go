@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
@@ -48,7 +48,7 @@ func New() *cobra.Command {
 // noteOtherDirs names the log directories that the command does not cover. It does not follow the manifest's paths,
 // because the directory may be a copy.
 func (l *logs) noteOtherDirs(cmd *cobra.Command, _ []string) {
-	if m, _ := broker.ReadLogDirManifest(l.fs, l.dataDir); m != nil && len(m.Dirs) > 1 {
+	if m, _ := logdirs.ReadManifest(l.fs, l.dataDir); m != nil && len(m.Dirs) > 1 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: the node has the log directories %s; run this command for each\n",
 			text.Escape(strings.Join(m.Dirs, ", ")))
 	}
@@ -65,7 +65,7 @@ func (l *logs) names() ([]string, error) {
 	}
 	names := []string{metadataLog}
 	if err != nil {
-		if _, none := l.fs.Size(path.Join(l.dataDir, broker.LogDirManifestFile)); none != nil {
+		if _, none := l.fs.Size(path.Join(l.dataDir, logdirs.ManifestFile)); none != nil {
 			return nil, fmt.Errorf("%s is not a duolog data directory: %w", l.dataDir, err)
 		}
 		names = nil // another log directory has the metadata

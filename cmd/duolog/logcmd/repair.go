@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/backups"
+	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
@@ -105,7 +105,7 @@ Exit status 1 means that a log cannot be repaired. That log is left unchanged; r
 // one of a node's log directories has the identity file.
 func (r *repair) checkLevel() error {
 	dirs := []string{r.dataDir}
-	if m, _ := broker.ReadLogDirManifest(r.fs, r.dataDir); m != nil {
+	if m, _ := logdirs.ReadManifest(r.fs, r.dataDir); m != nil {
 		dirs = append(dirs, m.Dirs...)
 	}
 	for _, dir := range dirs {

@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"encoding/json"
@@ -10,12 +10,12 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// LogDirManifestFile is in every log directory of a node that has, or had, more than one; see docs/format/log-dirs.md.
-const LogDirManifestFile = "log-dirs.json"
+// ManifestFile is in every log directory of a node that has, or had, more than one; see docs/format/log-dirs.md.
+const ManifestFile = "log-dirs.json"
 
-// LogDirManifest lists a node's log directories and replicas. Without it, a replica on a missing disk would look like
+// Manifest lists a node's log directories and replicas. Without it, a replica on a missing disk would look like
 // one that is yet to be created, and would start empty under an id whose votes and entries the other replicas rely on.
-type LogDirManifest struct {
+type Manifest struct {
 	Format    int                             `json:"format"`
 	Cluster   string                          `json:"cluster"`
 	Node      image.NodeID                    `json:"node"`
@@ -32,10 +32,10 @@ type StoredReplica struct {
 
 const manifestFormat = 1
 
-// ReadLogDirManifest returns the manifest in a log directory, or nil if there is none.
-func ReadLogDirManifest(fs vfs.FS, dir string) (*LogDirManifest, error) {
+// ReadManifest returns the manifest in a log directory, or nil if there is none.
+func ReadManifest(fs vfs.FS, dir string) (*Manifest, error) {
 	const maxBytes = 16 << 20
-	name := path.Join(dir, LogDirManifestFile)
+	name := path.Join(dir, ManifestFile)
 	text, err := vfs.ReadFile(fs, name, maxBytes)
 	if errors.Is(err, vfs.ErrNotExist) {
 		return nil, nil
@@ -43,7 +43,7 @@ func ReadLogDirManifest(fs vfs.FS, dir string) (*LogDirManifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &LogDirManifest{}
+	m := &Manifest{}
 	if err := json.Unmarshal(text, m); err != nil || m.Format != manifestFormat {
 		return nil, fmt.Errorf("%s is corrupt or was written by a newer release; copy it from another log directory "+
 			"of the node", name)
@@ -52,11 +52,11 @@ func ReadLogDirManifest(fs vfs.FS, dir string) (*LogDirManifest, error) {
 }
 
 // Write replaces the manifest in a log directory atomically.
-func (m LogDirManifest) Write(fs vfs.FS, dir string) error {
+func (m Manifest) Write(fs vfs.FS, dir string) error {
 	m.Format = manifestFormat
 	text, err := json.MarshalIndent(&m, "", "  ")
 	if err != nil {
 		return err
 	}
-	return vfs.ReplaceFile(fs, path.Join(dir, LogDirManifestFile), append(text, '\n'))
+	return vfs.ReplaceFile(fs, path.Join(dir, ManifestFile), append(text, '\n'))
 }

@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"errors"
@@ -7,53 +7,50 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/duolog/duolog/internal/vfs"
-	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
 )
 
-// emptyDirAdvice is the advice for a node whose data directory the cluster does not accept.
-const emptyDirAdvice = "start it with an empty data directory"
+// EmptyDirAdvice is the advice for a node whose data directory the cluster does not accept.
+const EmptyDirAdvice = "start it with an empty data directory"
 
-// withCommand appends the shell command to a message that contains emptyDirAdvice. The message may come from another
+// WithCommand appends the shell command to a message that contains EmptyDirAdvice. The message may come from another
 // node, which does not know the directory.
-func (b *Broker) withCommand(msg string) string {
-	if !strings.Contains(msg, emptyDirAdvice) {
+func (l *Set) WithCommand(msg string) string {
+	if !strings.Contains(msg, EmptyDirAdvice) {
 		return msg
 	}
 	var commands []string
-	for _, d := range b.dirs.all {
-		commands = append(commands, fmt.Sprintf("mv %s %[1]s.old", d.absolute))
+	for _, d := range l.all {
+		commands = append(commands, fmt.Sprintf("mv %s %[1]s.old", d.Absolute))
 	}
 	return fmt.Sprintf("%s (%s)", msg, strings.Join(commands, "; "))
 }
 
-// explainStaleDirectory adds advice to the error of a metadata log that has lost acknowledged entries. Shard replicas
+// ExplainStaleDirectory adds advice to the error of a metadata log that has lost acknowledged entries. Shard replicas
 // recover from this automatically.
-func (b *Broker) explainStaleDirectory(err error) error {
+func (l *Set) ExplainStaleDirectory(err error) error {
 	if !errors.Is(err, raftlog.ErrUnclean) {
 		return err
 	}
 	return fmt.Errorf("metadata log: %w; while the other nodes are running, %s: it will replicate their data",
-		raftlog.ErrUnclean, b.withCommand(emptyDirAdvice))
+		raftlog.ErrUnclean, l.WithCommand(EmptyDirAdvice))
 }
 
 // lockFile is the file in the data directory that a running node locks.
 const lockFile = "lock"
 
 // lockDirectory creates a log directory if necessary and locks it.
-func (b *Broker) lockDirectory(dir string) (io.Closer, error) {
-	if err := b.opts.FS.MkdirAll(dir); err != nil {
+func (l *Set) lockDirectory(dir string) (io.Closer, error) {
+	if err := l.opts.FS.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("cannot create data directory %s as user %d: %w%s", dir, os.Getuid(), err,
 			permissionHint(dir, err))
 	}
 	note := fmt.Sprintf("pid %d since %s", os.Getpid(), time.Now().Format("2006-01-02 15:04:05"))
-	lock, err := b.opts.FS.Lock(path.Join(dir, lockFile), note)
+	lock, err := l.opts.FS.Lock(path.Join(dir, lockFile), note)
 	if errors.Is(err, vfs.ErrLocked) {
 		return nil, fmt.Errorf("data directory %s is in use: %w", dir, err)
 	}
@@ -72,24 +69,4 @@ func permissionHint(dir string, err error) string {
 	}
 	return fmt.Sprintf("; create it and make that user its owner (chown %d %s; for a mounted volume or directory, "+
 		"run this on the host), or set data.dir to another directory", os.Getuid(), dir)
-}
-
-// exportDir is the subdirectory of the data directory for files exported at an operator's request. The node never reads
-// them.
-const exportDir = "export"
-
-// exporter writes export files, one at a time.
-type exporter struct {
-	b  *Broker
-	mu sync.Mutex
-}
-
-func (e *exporter) write(shard image.ShardID, name string, content []byte) error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	fs, dir := e.b.opts.FS, path.Join(e.b.opts.DataDir, exportDir, strconv.Itoa(int(shard)))
-	if err := fs.MkdirAll(dir); err != nil {
-		return err
-	}
-	return vfs.ReplaceFile(fs, path.Join(dir, name), content)
 }

@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/notify"
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcompat/handler"
 	"github.com/duolog/duolog/rocketcore"
 )
@@ -23,41 +24,41 @@ const (
 	starvedInterval = 15 * time.Second
 )
 
-// diskWatch monitors a log directory's disk: it rejects writes when the disk is full, and has the shards reclaim
+// Disk monitors a log directory's disk: it rejects writes when the disk is full, and has the shards reclaim
 // space when it is nearly full. Nothing is deleted that retention would keep.
-type diskWatch struct {
-	monitor *diskspace.Monitor
+type Disk struct {
+	Monitor *diskspace.Monitor
 	dir     string
 	log     *slog.Logger
 
 	pressure    notify.Signal // the disk is nearly full or worse
 	reclaimable atomic.Int64  // bytes that retention has dropped and that are still on the disk; -1: unknown
 
-	reliefWarned time.Time // time of the last reclaim warning; owned by the relieve goroutine
+	reliefWarned time.Time // time of the last reclaim warning; owned by the goroutine of Relieve
 
 	mu           sync.Mutex // guards logged and usageUnknown
 	logged       diskspace.Level
 	usageUnknown bool
 }
 
-// newDiskWatch measures the disk for the first time. Writes stop waiting for space when ctx is done.
-func newDiskWatch(ctx context.Context, o config.Options, dir string, now func() *config.Options) *diskWatch {
-	d := &diskWatch{dir: dir, log: o.Logger, pressure: notify.NewSignal()}
+// newDisk measures the disk for the first time. Writes stop waiting for space when ctx is done.
+func newDisk(ctx context.Context, o config.Options, dir string, now func() *config.Options) *Disk {
+	d := &Disk{dir: dir, log: o.Logger, pressure: notify.NewSignal()}
 	d.reclaimable.Store(-1)
-	d.monitor = diskspace.New(ctx, o.FS, dir, func() diskspace.Limits {
+	d.Monitor = diskspace.New(ctx, o.FS, dir, func() diskspace.Limits {
 		o := now()
 		return diskspace.Limits{LowPercent: o.LowWatermark(), HighPercent: o.Storage.DiskWatermark,
 			Reserve: o.Storage.DiskReserve}
 	})
-	d.measure()
+	d.Measure()
 	return d
 }
 
-// registerDiskMetrics exports the state of the fullest disk.
-func registerDiskMetrics(m *metrics.Registry, fullest func() *diskWatch) {
+// RegisterMetrics exports the state of the fullest disk.
+func (l *Set) RegisterMetrics(m *metrics.Registry) {
 	show := func(name, help string, read func(*diskspace.State) int64) {
 		m.GaugeFunc(name, help, func() float64 {
-			if s := fullest().monitor.State(); s.Total > 0 {
+			if s := l.Fullest().Disk.Monitor.State(); s.Total > 0 {
 				return float64(read(s))
 			}
 			return 0
@@ -68,14 +69,14 @@ func registerDiskMetrics(m *metrics.Registry, fullest func() *diskWatch) {
 	})
 	show("duolog_disk_free_bytes", "Free bytes on the data directory's disk.",
 		func(s *diskspace.State) int64 { return s.Free })
-	show("duolog_disk_reserve_bytes", "Free bytes that ordinary writes may not use (log.disk.reserve.bytes).",
+	show("duolog_disk_reserve_bytes", "Free bytes that ordinary writes may not use (log.Disk.reserve.bytes).",
 		func(s *diskspace.State) int64 { return s.Reserve })
 	show("duolog_disk_reserve_used_bytes", "Bytes of the reserve that are in use.",
 		func(s *diskspace.State) int64 { return max(s.Reserve-s.Free, 0) })
 	show("duolog_disk_writable_bytes", "Bytes that can be written before ordinary writes are rejected.",
 		func(s *diskspace.State) int64 { return s.Writable })
 	show("duolog_disk_stalled_writes", "Log writes and checkpoints that are waiting for free disk space.",
-		func(*diskspace.State) int64 { return int64(fullest().monitor.Waiting()) })
+		func(*diskspace.State) int64 { return int64(l.Fullest().Disk.Monitor.Waiting()) })
 	show("duolog_disk_refusing", "1 while writes are rejected because the disk is full.",
 		func(s *diskspace.State) int64 {
 			if s.Level >= diskspace.Full {
@@ -84,22 +85,22 @@ func registerDiskMetrics(m *metrics.Registry, fullest func() *diskWatch) {
 			return 0
 		})
 	m.GaugeFunc("duolog_disk_used_ratio", "Used fraction of the data directory's disk, from 0 to 1.", func() float64 {
-		space := fullest().space()
+		space := l.Fullest().Disk.Space()
 		return space.Used()
 	})
 }
 
-// space returns the disk's size and free space; both are 0 if they are unknown.
-func (d *diskWatch) space() handler.DiskSpace {
-	if s := d.monitor.State(); s.Total > 0 {
+// Space returns the disk's size and free space; both are 0 if they are unknown.
+func (d *Disk) Space() handler.DiskSpace {
+	if s := d.Monitor.State(); s.Total > 0 {
 		return handler.DiskSpace{Free: s.Free, Total: s.Total}
 	}
 	return handler.DiskSpace{}
 }
 
-// full returns a *rocketcore.DiskFullError while ordinary writes are rejected. It is called for every append.
-func (d *diskWatch) full() error {
-	s := d.monitor.State()
+// Full returns a *rocketcore.DiskFullError while ordinary writes are rejected. It is called for every append.
+func (d *Disk) Full() error {
+	s := d.Monitor.State()
 	if s.Level < diskspace.Full {
 		return nil
 	}
@@ -113,7 +114,7 @@ func (d *diskWatch) full() error {
 }
 
 // watch measures the disk until ctx ends.
-func (d *diskWatch) watch(ctx context.Context) {
+func (d *Disk) watch(ctx context.Context) {
 	ticker := time.NewTicker(diskInterval)
 	defer ticker.Stop()
 	for {
@@ -121,22 +122,22 @@ func (d *diskWatch) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-		case <-d.monitor.LevelRose():
+		case <-d.Monitor.LevelRose():
 		}
-		d.measure()
+		d.Measure()
 	}
 }
 
-// measure reads the disk usage and logs changes of its level.
-func (d *diskWatch) measure() {
+// Measure reads the disk usage and logs changes of its level.
+func (d *Disk) Measure() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	err := d.monitor.Measure()
+	err := d.Monitor.Measure()
 	if err != nil && !d.usageUnknown {
 		d.log.Warn("cannot read disk usage", "dir", d.dir, "err", err)
 	}
 	d.usageUnknown = err != nil
-	s, before := d.monitor.State(), d.logged
+	s, before := d.Monitor.State(), d.logged
 	d.logged = s.Level
 	if s.Level > diskspace.Normal {
 		d.pressure.Notify()
@@ -158,9 +159,9 @@ func (d *diskWatch) measure() {
 	}
 }
 
-// relieve calls round while there is disk pressure, and every starvedInterval, until ctx ends. Round returns how many
+// Relieve calls round while there is disk pressure, and every starvedInterval, until ctx ends. Round returns how many
 // dropped bytes are still on the disk, and whether another round would free more.
-func (d *diskWatch) relieve(ctx context.Context, round func(context.Context, *diskWatch) (dropped int64, more bool)) {
+func (d *Disk) Relieve(ctx context.Context, round func(context.Context, *Disk) (dropped int64, more bool)) {
 	ticker := time.NewTicker(starvedInterval)
 	defer ticker.Stop()
 	for {
@@ -172,25 +173,17 @@ func (d *diskWatch) relieve(ctx context.Context, round func(context.Context, *di
 		}
 		dropped, more := round(ctx, d)
 		d.reclaimable.Store(dropped)
-		if more && d.monitor.State().Level > diskspace.Normal {
+		if more && d.Monitor.State().Level > diskspace.Normal {
 			d.pressure.Notify()
 		}
 	}
 }
 
-// relieve runs one round of reclaiming in a disk's shards that need it; see diskWatch.relieve. Shards take turns,
-// because they share the reserve.
-func (s *shards) relieve(ctx context.Context, d *diskWatch) (dropped int64, more bool) {
-	for id, store := range *s.open.Load() {
-		if s.b.dirs.of(id).disk != d || d.monitor.State().Level == diskspace.Normal && !store.Log().FollowerStarved() {
-			continue
-		}
-		again, err := store.Space().Relieve(ctx)
-		if err != nil && ctx.Err() == nil && time.Since(d.reliefWarned) > time.Minute {
-			d.reliefWarned = time.Now()
-			s.b.log.Warn("failed to reclaim disk space", "shard", id, "err", err)
-		}
-		dropped, more = dropped+store.Space().Dropped(), more || again
+// WarnReliefFailed logs that a shard could not reclaim space, at most once a minute. Only a round of Relieve may call
+// it.
+func (d *Disk) WarnReliefFailed(shard image.ShardID, err error) {
+	if time.Since(d.reliefWarned) > time.Minute {
+		d.reliefWarned = time.Now()
+		d.log.Warn("failed to reclaim disk space", "shard", shard, "err", err)
 	}
-	return dropped, more
 }
