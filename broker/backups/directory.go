@@ -140,9 +140,9 @@ func SyncTree(fs vfs.FS, dir string) error {
 	return fs.SyncDir(dir)
 }
 
-// RemoveOthers deletes everything below dir but the given files, and reports whether any of those exists. Otherwise it
+// removeOthers deletes everything below dir but the given files, and reports whether any of those exists. Otherwise it
 // also deletes dir.
-func RemoveOthers(fs vfs.FS, dir string, keep map[string]bool) (kept bool, err error) {
+func removeOthers(fs vfs.FS, dir string, keep map[string]bool) (kept bool, err error) {
 	names, err := fs.List(dir)
 	if errors.Is(err, vfs.ErrNotExist) {
 		return false, nil
@@ -151,7 +151,7 @@ func RemoveOthers(fs vfs.FS, dir string, keep map[string]bool) (kept bool, err e
 		return true, nil
 	}
 	for _, name := range names {
-		found, err := RemoveOthers(fs, path.Join(dir, name), keep)
+		found, err := removeOthers(fs, path.Join(dir, name), keep)
 		if err != nil {
 			return false, err
 		}

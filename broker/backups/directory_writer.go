@@ -280,7 +280,7 @@ func (w *directoryWriter) trimPartials() {
 		if len(keep) > 0 {
 			keep[path.Join(prior.dir, kraft.BackupFile)] = true
 		}
-		if _, err := RemoveOthers(w.fs, prior.dir, keep); err != nil {
+		if _, err := removeOthers(w.fs, prior.dir, keep); err != nil {
 			w.job.Warn(fmt.Sprintf("cannot remove the files of a failed attempt: %v", err))
 		}
 	}

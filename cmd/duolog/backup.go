@@ -20,12 +20,12 @@ import (
 // backup holds the state of one run of duolog backup.
 type backup struct {
 	cli.Env
-	place    backupPlace
-	progress backupProgress
-	check    checkLevel
-	staging  string        // a directory that also receives a backup to a bucket
-	keep     time.Duration // how long backups in a bucket are kept; 0: forever
-	hold     time.Duration
+	place     backupPlace
+	progress  backupProgress
+	check     checkLevel
+	options   backups.TakeOptions
+	rateLimit byteRate
+	hold      time.Duration
 }
 
 // backupResult is the output of duolog backup.
@@ -83,11 +83,11 @@ directory. The cluster keeps them for remote.backup.retention.ms, --keep or --ho
 		"server-side encryption to request: none, AES256, aws:kms or aws:kms:dsse")
 	f.StringVar(&b.place.s3.KMSKey, "s3-sse-kms-key-id", "", "id, alias or ARN of the KMS key; implies aws:kms")
 	f.StringVar(&b.place.s3.StorageClass, "s3-storage-class", "", "storage class of the objects, such as STANDARD_IA")
-	f.StringVar(&b.staging, "staging-dir", "", "with a bucket, also take a backup in this directory")
-	f.DurationVar(&b.keep, "keep", 0,
+	f.StringVar(&b.options.Staging, "staging-dir", "", "with a bucket, also take a backup in this directory")
+	f.DurationVar(&b.options.Keep, "keep", 0,
 		"delete older backups of this cluster that this command wrote to the bucket; 0: none")
 	f.DurationVar(&b.hold, "hold", 0, "how long the cluster must at least keep the backup's tiered objects")
-	f.Var(&b.progress.limit, "rate-limit", "bytes per second to read from the nodes, such as 50MiB; 0: no limit")
+	f.Var(&b.rateLimit, "rate-limit", "bytes per second to read from the nodes, such as 50MiB; 0: no limit")
 	f.DurationVar(&b.progress.every, "progress", 5*time.Second, "interval of progress lines on stderr; 0: none")
 	f.DurationVar(&b.place.retryFor, "retry-for", 20*time.Second,
 		"how long to retry a request to a bucket, or a log whose replicas have all failed")
@@ -96,10 +96,10 @@ directory. The cluster keeps them for remote.backup.retention.ms, --keep or --ho
 }
 
 func (b *backup) run(cmd *cobra.Command, location string) error {
-	if !isURL(location) && (b.keep != 0 || b.staging != "") {
+	if !backups.IsURL(location) && (b.options.Keep != 0 || b.options.Staging != "") {
 		return fmt.Errorf("%w: --keep and --staging-dir apply only to a bucket", admin.ErrUsage)
 	}
-	if b.keep < 0 || b.hold < 0 {
+	if b.options.Keep < 0 || b.hold < 0 {
 		return fmt.Errorf("%w: --keep and --hold must not be negative", admin.ErrUsage)
 	}
 	if output.IsTerminal(cmd.ErrOrStderr()) && b.progress.every > 0 {
@@ -108,10 +108,11 @@ func (b *backup) run(cmd *cobra.Command, location string) error {
 		b.progress.line, b.progress.every = line, min(b.progress.every, time.Second/2)
 	}
 	b.progress.out = cmd.ErrOrStderr()
-	if _, err := b.place.open(cmd, location); err != nil {
+	repository, err := b.place.open(cmd, location)
+	if err != nil {
 		return err
 	}
-	result, err := b.take(cmd.Context())
+	result, err := b.take(cmd.Context(), repository)
 	if result != nil && result.Tiered != nil {
 		for _, problem := range result.Tiered.Problems {
 			b.place.warn(problem.String())
@@ -132,7 +133,7 @@ func (b *backup) run(cmd *cobra.Command, location string) error {
 		Directory: result.Name, Cluster: m.Cluster, Bytes: m.Bytes(), Copied: result.Copied, Shards: m.Shards(),
 		Fallbacks: result.Fallbacks, Warning: result.Warning, Tiered: result.Tiered,
 	}
-	if b.place.bucket != nil {
+	if repository.IsStore() {
 		made.Directory, made.ID = location, result.Name
 	}
 	tiered := ""
@@ -144,57 +145,34 @@ func (b *backup) run(cmd *cobra.Command, location string) error {
 		tiered += "; the cluster keeps them until " + made.HeldUntil.Local().Format(time.DateTime)
 	}
 	return b.Printf(cmd.OutOrStdout(), made, "%s: %s, %s of them new%s",
-		text.Escape(strings.TrimSpace(made.Directory+" "+made.ID)), output.Size(made.Bytes),
-		output.Size(min(made.Copied, made.Bytes)), tiered)
+		text.Escape(strings.TrimSpace(made.Directory+" "+made.ID)), text.Size(made.Bytes),
+		text.Size(min(made.Copied, made.Bytes)), tiered)
 }
 
-// take takes the backup and, in a bucket, deletes the expired ones. See backups.Job.Run for the results.
-func (b *backup) take(ctx context.Context) (*backups.Result, error) {
+// take finds the nodes and takes the backup. See backups.Job.Run for the results.
+func (b *backup) take(ctx context.Context, repository *backups.Repository) (*backups.Result, error) {
 	job := backups.Job{
-		Target: b.place.target, Origin: backups.FromCommand, Time: time.Now().UTC().Truncate(time.Millisecond),
+		Origin: backups.FromCommand, Time: time.Now().UTC().Truncate(time.Millisecond),
 		RetryFor: b.place.retryFor, Check: backups.Check(b.check),
-		Warn: b.place.warn, Progress: b.progress.report, Throttle: b.progress.throttle,
+		Warn: b.place.warn, Progress: b.progress.report, Throttle: backups.RateLimit(int64(b.rateLimit)),
 	}
 	var err error
 	if job.Nodes, err = b.findNodes(ctx); err != nil {
 		return nil, err
 	}
-	if b.place.bucket == nil {
-		return job.Run(ctx)
-	}
-	if b.staging != "" {
-		local := job
-		local.Target = &backups.Directory{Path: b.staging}
-		if result, err := local.Run(ctx); result == nil {
-			return nil, err
-		}
-	}
-	result, err := job.Run(ctx)
-	if result != nil {
-		err = errors.Join(err, b.prune(ctx, result.Manifest))
-	}
-	if err != nil {
-		err = fmt.Errorf("%s: %w", b.place.location, err)
-	}
-	return result, err
+	return repository.Take(ctx, job, b.options)
 }
 
-// prune deletes the backups before --keep, and the parts that no backup uses.
-func (b *backup) prune(ctx context.Context, newest *backups.Manifest) (err error) {
-	if b.keep > 0 {
-		owner := backups.Owner{Series: newest.Series(), Origin: backups.FromCommand, Unmarked: true}
-		_, err = b.place.bucket.Expire(ctx, owner, newest.Time.Add(-b.keep))
+// describeTiered summarizes a check without problems.
+func describeTiered(r *backups.TieredReport) string {
+	objects := text.Count(r.Objects, "tiered object")
+	switch {
+	case r.Checked == backups.CheckNone:
+		return objects + " not checked"
+	case r.Included:
+		return fmt.Sprintf("%s (%s) included and verified", objects, text.Size(r.Bytes))
+	case r.Checked == backups.CheckSizes:
+		return fmt.Sprintf("%s (%s) found, contents not read", objects, text.Size(r.Bytes))
 	}
-	if err == nil {
-		_, err = b.place.bucket.Sweep(ctx, newest.Series(), newest.Time)
-	}
-	if err == nil {
-		return nil
-	}
-	err = fmt.Errorf("the backup is complete, but unused data could not be deleted: %w", err)
-	if b.keep == 0 { // the keys may lack the permission on purpose
-		b.place.warn(err.Error())
-		return nil
-	}
-	return err
+	return fmt.Sprintf("%s (%s) verified", objects, text.Size(r.Bytes))
 }

@@ -292,7 +292,7 @@ func TestBackupIncludesStoreInDataDirectory(t *testing.T) {
 		}
 	}
 	n.stop()
-	must.OK(t, os.RemoveAll(filepath.Join(dataDir, defaultStoreDir)))
+	must.OK(t, os.RemoveAll(filepath.Join(dataDir, "remote")))
 	for _, location := range locations {
 		expectStatus(t, 0, []string{"backup", "verify", location}, "included and verified")
 		restore := restoreArgs(t, location)

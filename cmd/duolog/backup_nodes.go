@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -11,7 +9,6 @@ import (
 	"github.com/duolog/duolog/cmd/duolog/cli"
 	"github.com/duolog/duolog/cmd/duolog/dial"
 	"github.com/duolog/duolog/internal/hostport"
-	"github.com/duolog/duolog/protocol/remoting"
 	rocketclient "github.com/duolog/duolog/protocol/remoting/client"
 )
 
@@ -76,53 +73,13 @@ func (b *backup) findNodes(ctx context.Context) (nodes []backups.Node, err error
 		nodes = append(nodes, backups.Node{
 			Name: name,
 			Offer: func(ctx context.Context) (*backups.Offer, backups.Connection, error) {
-				return b.requestOffer(ctx, address)
+				client, err := b.connectNode(ctx, address)
+				if err != nil {
+					return nil, nil, err
+				}
+				return backups.RequestOffer(ctx, client, max(b.hold, b.options.Keep))
 			},
 		})
 	}
 	return nodes, nil
-}
-
-// requestOffer connects to a node and requests copies of its logs.
-func (b *backup) requestOffer(ctx context.Context, address string) (*backups.Offer, backups.Connection, error) {
-	client, err := b.connectNode(ctx, address)
-	if err != nil {
-		return nil, nil, err
-	}
-	offer := &backups.Offer{}
-	request := remoting.NewRequest(remoting.OfferBackup).IntField("hold", max(b.hold, b.keep).Milliseconds())
-	response, err := client.Call(ctx, request)
-	if err == nil {
-		if err = json.Unmarshal(response.Body, offer); err != nil {
-			err = fmt.Errorf("invalid response: %w", err)
-		}
-	}
-	if err != nil {
-		_ = client.Close() // the first error takes precedence
-		return nil, nil, fmt.Errorf("backup request failed: %w", err)
-	}
-	return offer, nodeConnection{client}, nil
-}
-
-// nodeConnection is a backups.Connection.
-type nodeConnection struct{ *rocketclient.Client }
-
-func (c nodeConnection) ReadBackup(ctx context.Context, log, id, file string, offset int64, bytes int) ([]byte, error) {
-	request := remoting.NewRequest(remoting.ReadBackup).Field("log", log).Field("copy", id)
-	if file != "" {
-		request = request.Field("file", file)
-	}
-	if bytes > 0 {
-		request = request.IntField("offset", offset).IntField("bytes", int64(bytes))
-	}
-	limited, cancel := context.WithTimeout(ctx, cli.Timeout)
-	defer cancel()
-	response, err := c.Call(limited, request)
-	if err == nil {
-		return response.Body, nil
-	}
-	if !errors.As(err, new(*rocketclient.ResponseError)) && !errors.Is(ctx.Err(), context.Canceled) {
-		err = fmt.Errorf("%w: %w", backups.ErrNoResponse, err)
-	}
-	return nil, err
 }

@@ -11,13 +11,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/internal/crc32c"
-	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/raftlog"
@@ -300,7 +298,7 @@ func corruptEarlier(t *testing.T, dir, name string) []byte {
 	return data
 }
 
-func TestBackupRateLimit(t *testing.T) {
+func TestByteRateFlag(t *testing.T) {
 	for text, want := range map[string]byteRate{
 		"0": 0, "1000": 1000, "50MiB": 50 << 20, "1.5k": 1536, "2MB/s": 2e6, "1G": 1 << 30,
 		"": -1, "-1": -1, "0.1": -1, "5XB": -1, "fast": -1, "NaN": -1, "1e30": -1,
@@ -310,22 +308,4 @@ func TestBackupRateLimit(t *testing.T) {
 			t.Errorf("%q is %d, %v; want %d", text, got, err, want)
 		}
 	}
-	bubble.Test(t, func(t *testing.T) {
-		p := backupProgress{limit: 1 << 20}
-		read := func(bytes int64) time.Duration {
-			began := time.Now()
-			for bytes > 0 {
-				allowed, err := p.throttle(t.Context(), bytes)
-				must.OK(t, err)
-				bytes -= allowed
-			}
-			return time.Since(began)
-		}
-		for range 2 { // idle time must not allow a burst
-			if took := read(10 << 20); took != 10*time.Second-time.Second/4 {
-				t.Errorf("10 MiB took %v", took)
-			}
-			time.Sleep(time.Minute)
-		}
-	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/duolog/duolog/cmd/duolog/cli"
 	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/cmd/duolog/summary"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/placement"
 )
 
@@ -235,7 +236,7 @@ func printPlacements(env *cli.Env, cmd *cobra.Command, all []admin.PartitionPlac
 func printPartitionMoves(w io.Writer, moves []placement.PartitionMoveReport) error {
 	t := output.NewTable(w, "TOPIC", "PARTITION", "FROM", "TO", "REASON", "SIZE", "STATE")
 	for _, m := range moves {
-		t.Row(m.Topic, m.Partition, m.From, m.To, m.Reason, output.Size(m.Bytes), summary.MoveProgress(m.Progress))
+		t.Row(m.Topic, m.Partition, m.From, m.To, m.Reason, text.Size(m.Bytes), summary.MoveProgress(m.Progress))
 	}
 	return t.Flush()
 }

@@ -232,7 +232,7 @@ func showTiers(w io.Writer, partitions []admin.Partition) error {
 	table := output.NewTable(w, "PARTITION", "LOCAL FROM", "LOCAL SIZE", "UPLOADED BELOW", "REMOTE SIZE")
 	for _, p := range partitions {
 		if t := p.Tiers; t != nil {
-			table.Row(p.Number, t.LocalStart, output.Size(t.LocalBytes), t.RemoteEnd, output.Size(t.RemoteBytes))
+			table.Row(p.Number, t.LocalStart, text.Size(t.LocalBytes), t.RemoteEnd, text.Size(t.RemoteBytes))
 		}
 	}
 	return table.Flush()

@@ -9,8 +9,8 @@ import (
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/broker/tiering"
-	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/shell"
+	"github.com/duolog/duolog/internal/text"
 )
 
 // uploadLagLimit is the upload lag that doctor and the alert DuologUploadLag report.
@@ -143,11 +143,11 @@ func (v *nodeCheck) checkErasure(values map[string]float64) {
 	if disk+shared+held == 0 && overdue == 0 {
 		return
 	}
-	summary := fmt.Sprintf("about %s of deleted records wait on this node's disks", output.Size(disk))
+	summary := fmt.Sprintf("about %s of deleted records wait on this node's disks", text.Size(disk))
 	if shared+held > 0 {
 		summary += fmt.Sprintf(", %s in the object store, and %s more for backups or other clusters",
-			output.Size(shared),
-			output.Size(held))
+			text.Size(shared),
+			text.Size(held))
 	}
 	if overdue > 0 {
 		v.note(Warning, "erasure", "see docs/erasure.md, this node's log and duolog upgrade status",

@@ -12,19 +12,6 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 )
 
-// Size formats a byte count in human-readable units.
-func Size(n int64) string {
-	for _, unit := range []struct {
-		name  string
-		bytes int64
-	}{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}} {
-		if n >= unit.bytes {
-			return fmt.Sprintf("%.1f %s", float64(n)/float64(unit.bytes), unit.name)
-		}
-	}
-	return text.Count(int(n), "byte")
-}
-
 func Mebibytes(n float64) string {
 	if n >= 10<<30 {
 		return fmt.Sprintf("%.0f GiB", n/(1<<30))

@@ -1,4 +1,4 @@
-package main
+package backups
 
 import (
 	"cmp"
@@ -9,16 +9,15 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/logdirs"
-	"github.com/duolog/duolog/cmd/duolog/output"
+	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/image"
 )
 
 // checkUnused checks that a directory is missing, empty, or left by an interrupted restore.
-func (r *restore) checkUnused(dir string) error {
+func (r *Restore) checkUnused(dir string) error {
 	names, err := r.fs.List(dir)
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
 		return err
@@ -32,11 +31,12 @@ func (r *restore) checkUnused(dir string) error {
 }
 
 // claim marks an unused directory as being restored, and locks it.
-func (r *restore) claim(dir string) (io.Closer, error) {
+func (r *Restore) claim(dir string) (io.Closer, error) {
 	if err := errors.Join(r.checkUnused(dir), r.fs.MkdirAll(dir)); err != nil {
 		return nil, err
 	}
-	if err := vfs.WriteFile(r.fs, path.Join(dir, restoringFile), []byte("from "+r.place.location+"\n")); err != nil {
+	if err := vfs.WriteFile(r.fs, path.Join(dir, restoringFile),
+		[]byte("from "+r.Repository.location+"\n")); err != nil {
 		return nil, err
 	}
 	lock, err := r.fs.Lock(path.Join(dir, "lock"), "a restore (duolog restore)")
@@ -47,7 +47,7 @@ func (r *restore) claim(dir string) (io.Closer, error) {
 }
 
 // removeLeftovers deletes the files of an interrupted restore that this one does not need.
-func (r *restore) removeLeftovers(shards []backups.Shard, assigned map[image.ShardID]string) (err error) {
+func (r *Restore) removeLeftovers(shards []Shard, assigned map[image.ShardID]string) (err error) {
 	needed := map[string]bool{}
 	for _, s := range shards {
 		for _, f := range s.Log.Files {
@@ -55,7 +55,7 @@ func (r *restore) removeLeftovers(shards []backups.Shard, assigned map[image.Sha
 		}
 	}
 	for _, dir := range r.logDirs() {
-		_, removeErr := backups.RemoveOthers(r.fs, path.Join(dir, kraft.ShardsDir), needed)
+		_, removeErr := removeOthers(r.fs, path.Join(dir, kraft.ShardsDir), needed)
 		err = errors.Join(err, removeErr, r.fs.RemoveAll(path.Join(dir, logdirs.ManifestFile)),
 			r.fs.RemoveAll(path.Join(dir, kraft.MetadataDir)))
 	}
@@ -63,7 +63,7 @@ func (r *restore) removeLeftovers(shards []backups.Shard, assigned map[image.Sha
 }
 
 // bytesBelow returns the size of the files in a directory and its subdirectories.
-func (r *restore) bytesBelow(name string) int64 {
+func (r *Restore) bytesBelow(name string) int64 {
 	bytes, _ := r.fs.Size(name) // 0 for a directory
 	names, _ := r.fs.List(name)
 	for _, child := range names {
@@ -73,7 +73,7 @@ func (r *restore) bytesBelow(name string) int64 {
 }
 
 // distribute assigns each shard to a directory: the largest first, to the one that has received the least and has room.
-func (r *restore) distribute(shards []backups.Shard) (map[image.ShardID]string, error) {
+func (r *Restore) distribute(shards []Shard) (map[image.ShardID]string, error) {
 	dirs := r.logDirs()
 	used := map[string]int64{}
 	assigned := map[image.ShardID]string{}
@@ -81,7 +81,7 @@ func (r *restore) distribute(shards []backups.Shard) (map[image.ShardID]string, 
 	for _, dir := range dirs {
 		resumed[dir] = r.bytesBelow(path.Join(dir, kraft.ShardsDir))
 	}
-	for _, s := range slices.SortedStableFunc(slices.Values(shards), func(a, b backups.Shard) int {
+	for _, s := range slices.SortedStableFunc(slices.Values(shards), func(a, b Shard) int {
 		return cmp.Compare(b.Log.Bytes(), a.Log.Bytes())
 	}) {
 		slices.SortStableFunc(dirs, func(a, b string) int { return cmp.Compare(used[a], used[b]) })
@@ -91,7 +91,7 @@ func (r *restore) distribute(shards []backups.Shard) (map[image.ShardID]string, 
 		})
 		if i < 0 {
 			return nil, fmt.Errorf("no directory has room for shard %s, which needs %s: %w", s.Name,
-				output.Size(s.Log.Bytes()), vfs.ErrNoSpace)
+				text.Size(s.Log.Bytes()), vfs.ErrNoSpace)
 		}
 		used[dirs[i]] += s.Log.Bytes()
 		assigned[s.ID] = dirs[i]
@@ -99,18 +99,18 @@ func (r *restore) distribute(shards []backups.Shard) (map[image.ShardID]string, 
 	return assigned, nil
 }
 
-func (r *restore) logDirs() []string { return append([]string{r.dataDir}, r.extraDirs...) }
+func (r *Restore) logDirs() []string { return append([]string{r.DataDir}, r.ExtraDirs...) }
 
 // finishDirs syncs the shards. With several directories it lists them in a manifest, so that a node that is started
 // without one does not create empty shards.
-func (r *restore) finishDirs(cluster string, shards []backups.Shard, assigned map[image.ShardID]string) (err error) {
+func (r *Restore) finishDirs(cluster string, shards []Shard, assigned map[image.ShardID]string) (err error) {
 	manifest := logdirs.Manifest{
-		Cluster: cluster, Node: image.NodeID(r.node), Replicas: map[image.ShardID]logdirs.StoredReplica{},
+		Cluster: cluster, Node: image.NodeID(r.Node), Replicas: map[image.ShardID]logdirs.StoredReplica{},
 	}
 	for _, dir := range r.logDirs() {
 		full, err := filepath.Abs(dir)
 		parent := path.Join(dir, kraft.ShardsDir)
-		err = errors.Join(err, r.fs.MkdirAll(parent), backups.SyncTree(r.fs, parent), r.fs.SyncDir(dir))
+		err = errors.Join(err, r.fs.MkdirAll(parent), SyncTree(r.fs, parent), r.fs.SyncDir(dir))
 		if err != nil {
 			return err
 		}
@@ -122,7 +122,7 @@ func (r *restore) finishDirs(cluster string, shards []backups.Shard, assigned ma
 		}
 	}
 	for _, dir := range r.logDirs() {
-		if len(r.extraDirs) > 0 {
+		if len(r.ExtraDirs) > 0 {
 			err = errors.Join(err, manifest.Write(r.fs, dir))
 		}
 	}
