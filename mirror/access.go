@@ -18,6 +18,7 @@ import (
 // A mirror creates the ACLs and quotas that do not exist here, and records that it owns them. It changes and deletes
 // only those, so a revocation at the source takes effect here, and the rules of this cluster's operators stay.
 
+// hashOf returns a digest that is stored in the metadata, so the formats of its callers must not change.
 func hashOf(format string, args ...any) uint64 {
 	sum := sha256.Sum256(fmt.Appendf(nil, format, args...))
 	return binary.LittleEndian.Uint64(sum[:])
@@ -62,12 +63,9 @@ func (s *Service) readAccess(
 			f.warnf("an ACL of %s is not copied: %v", acl.Principal, err)
 			return true
 		}
-		if acl.Type != image.TopicResource || acl.Name == image.Wildcard ||
-			len(m.Topics) == 0 && m.Pattern+m.Exclude == "" {
-			return false
-		}
-		i, listed := slices.BinarySearch(topics, acl.Name)
-		return !listed && (acl.Match != image.Prefixed || i == len(topics) || !strings.HasPrefix(topics[i], acl.Name))
+		namesTopics := acl.Type == image.TopicResource && acl.Name != image.Wildcard
+		copiesEveryTopic := selectsAll(m) && m.Exclude == ""
+		return namesTopics && !copiesEveryTopic && !matchesAny(acl.Pattern, topics)
 	})
 	for _, q := range a.Quotas {
 		maps.DeleteFunc(q.Limits, func(name string, value float64) bool {
@@ -91,6 +89,15 @@ func (s *Service) readAccess(
 	return a, nil
 }
 
+// matchesAny reports whether a literal or prefixed pattern matches one of the names, which are sorted.
+func matchesAny(p image.Pattern, names []string) bool {
+	i, listed := slices.BinarySearch(names, p.Name)
+	if listed {
+		return true
+	}
+	return p.Match == image.Prefixed && i < len(names) && strings.HasPrefix(names[i], p.Name)
+}
+
 // accessPlan is the difference between the source's ACLs and quotas and the local ones.
 type accessPlan struct {
 	owned  map[uint64]bool // before the changes
@@ -100,13 +107,15 @@ type accessPlan struct {
 	quotas []controller.QuotaChange
 }
 
+// addACLs creates the source's ACLs, and removes the owned ones that the source is known to have dropped.
 func (p *accessPlan) addACLs(img *image.Image, a *source.Access) {
 	wanted := map[uint64]bool{}
 	for _, acl := range a.ACLs {
 		h := aclHash(&acl)
 		wanted[h] = true
 		if !img.RuleSet(acl.Pattern).Has(acl.Rule) {
-			p.create, p.kept[h] = append(p.create, acl), true
+			p.create = append(p.create, acl)
+			p.kept[h] = true
 		}
 	}
 	for rules := range img.AllRules() {
@@ -126,6 +135,7 @@ func (p *accessPlan) addACLs(img *image.Image, a *source.Access) {
 	}
 }
 
+// addQuotas is like addACLs. It leaves a quota that an operator has set here, and warns about it.
 func (p *accessPlan) addQuotas(img *image.Image, a *source.Access, f *remarks) {
 	set := func(entity image.QuotaEntity, from, to map[string]float64) {
 		change := controller.QuotaChange{Entity: entity}

@@ -89,7 +89,8 @@ func (s *Service) checkPromotion(
 	ctx context.Context, img *image.Image, m *image.Mirror, topics []*image.MirrorTopic, r *mirrorapi.Alter,
 ) error {
 	pending := slices.ContainsFunc(topics, func(t *image.MirrorTopic) bool { return !hasEnded(t) })
-	if m.State == image.Promoted || !pending && !r.All() {
+	promotesSomething := pending || r.All() // the whole mirror is promoted even if all its topics already are
+	if m.State == image.Promoted || !promotesSomething {
 		return nil
 	}
 	response, err := s.compare(ctx, &verifyRequest{Name: m.Name, Accept: r.Findings})
@@ -114,7 +115,9 @@ func (s *Service) checkRemoval(
 ) error {
 	c := &comparison{img: img, mirror: m}
 	var promoted []*image.MirrorTopic
-	whole, failedOver := r.All(), m.Source.Protocol == image.ByKafka
+	whole := r.All()
+	// After a failover of all these topics from Kafka, the source is presumed lost, and need not respond.
+	failedOver := m.Source.Protocol == image.ByKafka
 	for _, t := range topics {
 		switch {
 		case !c.follows(t):
@@ -131,8 +134,10 @@ func (s *Service) checkRemoval(
 	response, err := s.compare(ctx, &verifyRequest{Name: m.Name, Accept: r.Findings})
 	// A round may take longer than a request can wait. The next attempt then uses its results.
 	began := response.Seen.Began
-	recent := err == nil && response.current() || s.Now().Sub(began) < 2*roundTimeout &&
-		!slices.ContainsFunc(promoted, func(t *image.MirrorTopic) bool { return t.Changed > began.UnixMilli() })
+	changedSince := func(t *image.MirrorTopic) bool { return t.Changed > began.UnixMilli() }
+	current := err == nil && response.current()
+	reusable := s.Now().Sub(began) < 2*roundTimeout && !slices.ContainsFunc(promoted, changedSince)
+	recent := current || reusable
 	switch {
 	case failedOver && !recent:
 		return nil
@@ -148,9 +153,12 @@ func (s *Service) checkRemoval(
 
 // update changes the selection, the throttle or the connection settings, after checking that the new ones work.
 func (s *Service) update(ctx context.Context, img *image.Image, m image.Mirror, r *mirrorapi.Alter) error {
-	selects, connects := r.Exclude != nil || r.Cluster != nil, r.Source != nil || r.BytesPerSecond != nil
+	selects := r.Exclude != nil || r.Cluster != nil
+	connects := r.Source != nil || r.BytesPerSecond != nil
+	changesMirror := selects || connects
+	empty := !changesMirror && r.Registry == nil
 	switch {
-	case !r.All() || !selects && !connects && r.Registry == nil:
+	case !r.All() || empty:
 		return invalid("an update takes a source, a registry, a throttle, an exclusion or a cluster, and no topics")
 	case r.BytesPerSecond != nil && *r.BytesPerSecond < 0:
 		return invalid("the throttle must not be negative")
@@ -171,7 +179,7 @@ func (s *Service) update(ctx context.Context, img *image.Image, m image.Mirror, 
 			return unreadable(&m, err)
 		}
 	}
-	if err := s.updateRegistry(ctx, img, &m, r.Registry); err != nil || !selects && !connects {
+	if err := s.updateRegistry(ctx, img, &m, r.Registry); err != nil || !changesMirror {
 		return err
 	}
 	if selects {

@@ -118,6 +118,7 @@ func evidenceOf(offsets []*groupOffset) string {
 	return string(evidence)
 }
 
+// checkGroupOffsets reports a group that would skip or repeat records of a topic that is not promoted yet.
 func (c *comparison) checkGroupOffsets(g *groupCopy, t *comparedTopic, offsets []*groupOffset) {
 	var differing, repeating []*groupOffset
 	for _, o := range offsets {
@@ -137,7 +138,8 @@ func (c *comparison) checkGroupOffsets(g *groupCopy, t *comparedTopic, offsets [
 			"source, and %s here", len(differing), t.Name, o.partition(), o.source, here)
 		f.Evidence = evidenceOf(differing)
 		f.Temporary = o.reads || !o.isLocal() || t.lag(t.ends()) > 0
-		if name, ok := t.here.KafkaName(); ok && o.isLocal() && !o.members && o.here < o.wanted() {
+		resetHelps := o.isLocal() && !o.members && o.here < o.wanted()
+		if name, ok := t.here.KafkaName(); ok && resetHelps {
 			f.Command = commandLine("group reset", g.Name,
 				fmt.Sprintf("--topic=%s:%d", name, o.partition()), fmt.Sprint("--to-offset=", o.wanted()))
 		}
@@ -156,10 +158,12 @@ func (c *comparison) checkGroupOffsets(g *groupCopy, t *comparedTopic, offsets [
 	}
 }
 
+// checkLaterCommits reports a group that has gone on at the source since the promotion of a topic.
 func (c *comparison) checkLaterCommits(g *groupCopy, t *comparedTopic, offsets []*groupOffset) {
 	later := slices.DeleteFunc(slices.Clone(offsets), func(o *groupOffset) bool {
 		// The position of a share group falls back to its start offset when the source gets further records.
-		return !o.final || o.source == o.recorded || o.source < o.recorded && o.acknowledged != 0
+		fellBack := o.source < o.recorded && o.acknowledged != 0
+		return !o.final || o.source == o.recorded || fellBack
 	})
 	if len(later) > 0 {
 		f := g.finding("commits", t, "has committed at the source since topic %q was promoted, in %d partitions: "+

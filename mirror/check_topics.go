@@ -112,7 +112,8 @@ func (c *comparison) checkPartitions(t *image.MirrorTopic, from *source.Topic) {
 		return
 	}
 	added := newQueues(t, from)
-	if len(added) == 0 || hasEnded(t) && isUnusedGroupTopic(&source.Topic{Name: t.Name, Partitions: added}) {
+	losesNothing := hasEnded(t) && isUnusedGroupTopic(&source.Topic{Name: t.Name, Partitions: added})
+	if len(added) == 0 || losesNothing {
 		return
 	}
 	c.add(mirrorapi.Finding{
@@ -146,8 +147,8 @@ func (*manager) checkRouting(_ context.Context, c *comparison) {
 	}
 	shards := shardsByName(c.img)
 	for _, t := range c.topics {
-		if hasEnded(t.MirrorTopic) || t.source == nil || image.GroupTopic(t.Name) || slices.Contains(t.from, nil) ||
-			len(t.source.Partitions) != len(t.Partitions) {
+		sameQueues := t.source != nil && len(t.source.Partitions) == len(t.Partitions) && !slices.Contains(t.from, nil)
+		if hasEnded(t.MirrorTopic) || image.GroupTopic(t.Name) || !sameQueues {
 			continue
 		}
 		var there, here []source.Queue

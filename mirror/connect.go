@@ -187,6 +187,9 @@ func matcher(names []string, expression string) (func(string) bool, error) {
 	return func(name string) bool { return listed[name] || p.Matches(name) }, nil
 }
 
+// selectsAll reports whether a mirror selects every topic that it does not exclude.
+func selectsAll(m *image.Mirror) bool { return len(m.Topics) == 0 && m.Pattern == "" }
+
 // selectionOf returns the topics that a mirror selects, including all that it has already copied.
 func selectionOf(img *image.Image, m *image.Mirror) (*source.Selection, error) {
 	names, promoted := append([]string{}, m.Topics...), false
@@ -199,7 +202,7 @@ func selectionOf(img *image.Image, m *image.Mirror) (*source.Selection, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(m.Topics) == 0 && m.Pattern == "" {
+	if selectsAll(m) {
 		includes = func(string) bool { return true }
 	}
 	excludes, err := matcher(nil, m.Exclude)

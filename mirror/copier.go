@@ -46,12 +46,13 @@ const (
 )
 
 func jobOf(m *image.Mirror, t *image.MirrorTopic) job {
+	takesLateMessages := m.Source.Protocol == image.ByRocketMQ && m.State != image.Paused && !t.Detached
 	switch {
 	case t.State == image.Mirroring, t.State == image.Promoting:
 		return copying
 	case t.State == image.Switching:
 		return stopping
-	case t.State == image.Promoted && !t.Detached && m.Source.Protocol == image.ByRocketMQ && m.State != image.Paused:
+	case t.State == image.Promoted && takesLateMessages:
 		return trailing
 	}
 	return none
@@ -64,7 +65,7 @@ func queueOf(t *image.MirrorTopic, p *image.MirrorPartition) message.Queue {
 func (s *Service) newCopier(img *image.Image, m *image.Mirror, shard image.ShardID, store *rocketcore.Store) *copier {
 	c := &copier{Service: s, mirror: m, shard: shard, store: store}
 	var key strings.Builder
-	reading, readingHere := int64(0), int64(0)
+	reading, readingHere := int64(0), int64(0) // the shard gets its partitions' share of the mirror's rate
 	for t := range img.MirrorTopics(m.Name) {
 		job := jobOf(m, t)
 		if hasReturned(img, t) {
@@ -142,7 +143,8 @@ func (c *copier) session(ctx context.Context, retry time.Duration) error {
 		if err := p.begin(ctx); err != nil {
 			return err
 		}
-		cursors, byCursor[&p.cursor] = append(cursors, &p.cursor), p
+		cursors = append(cursors, &p.cursor)
+		byCursor[&p.cursor] = p
 	}
 	if len(cursors) == 0 {
 		<-ctx.Done()
@@ -191,7 +193,9 @@ func (c *copier) synchronize(ctx context.Context) error {
 	// The command for the first queue changes nothing, but follows the commands that an earlier session left in flight.
 	var queues []message.Queue
 	for i, p := range c.assigned {
-		if _, known := c.store.Mirrors().State(p.queue); i == 0 || !known && p.job != trailing {
+		_, begun := c.store.Mirrors().State(p.queue)
+		mustBegin := !begun && p.job != trailing
+		if i == 0 || mustBegin {
 			queues = append(queues, p.queue)
 		}
 	}
@@ -240,7 +244,8 @@ func (c *copier) stopPartitions(ctx context.Context) error {
 			reports = append(reports, controller.MirrorReport{TopicID: p.topic.TopicID})
 		}
 		r := &reports[len(reports)-1]
-		r.Stopped, writers = append(r.Stopped, stopped), append(writers, w)
+		r.Stopped = append(r.Stopped, stopped)
+		writers = append(writers, w)
 	}
 	if len(writers) == 0 {
 		return nil
@@ -322,7 +327,8 @@ func (c *copier) readLane(ctx context.Context, lane source.Lane, byCursor map[*s
 			if p.writer != nil && !p.dropped {
 				written = append(written, p)
 			}
-			bytes, busy = bytes+n, busy || p.cursor.Offset < chunk.End
+			bytes += n
+			busy = busy || p.cursor.Offset < chunk.End
 		}
 		c.budget.Release(int64(size))
 		c.counters.bytes.With(c.mirror.Name).Add(float64(bytes))
@@ -340,7 +346,8 @@ func (c *copier) trim(ctx context.Context, cursors []*source.Cursor, byCursor ma
 	for _, cursor := range cursors {
 		if p := byCursor[cursor]; p.writer != nil && min(p.sourceStart, cursor.Offset) > p.start {
 			to := message.Offset(min(p.sourceStart, cursor.Offset))
-			wanted, owners = append(wanted, rocketcore.TrimRequest{Queue: p.queue, To: to}), append(owners, p)
+			wanted = append(wanted, rocketcore.TrimRequest{Queue: p.queue, To: to})
+			owners = append(owners, p)
 		}
 	}
 	for i, result := range c.store.Queues().TrimAll(ctx, wanted) {

@@ -199,7 +199,8 @@ func (s *Service) checkCatalog(img *image.Image, m *image.Mirror, c *source.Cata
 	replicas := 0
 	sourceReplicas := 0
 	for _, t := range c.Topics {
-		found[t.SourceName], sourceReplicas = true, max(sourceReplicas, t.Replicas)
+		found[t.SourceName] = true
+		sourceReplicas = max(sourceReplicas, t.Replicas)
 	}
 	for _, name := range m.Topics {
 		i := slices.IndexFunc(c.Skipped, func(t mirrorapi.SkippedTopic) bool { return t.Name == name })

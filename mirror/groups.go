@@ -57,12 +57,14 @@ func (o *groupOffset) copies() bool {
 	case o.reads, o.here == o.wanted():
 		return false
 	case o.here < 0: // after the promotion, an operator may have deleted it
-		return !o.ended || o.final && o.recorded < 0
+		newSincePromotion := o.final && o.recorded < 0
+		return !o.ended || newSincePromotion
 	case o.copied:
 		return !o.ended || o.here < o.wanted()
 	}
 	// The group has tried this cluster, and has gone on at the source since.
-	return !o.ended && !o.members && o.recorded >= 0 && o.source != o.recorded && o.here < o.wanted()
+	movedAtSource := o.recorded >= 0 && o.source != o.recorded
+	return !o.ended && !o.members && movedAtSource && o.here < o.wanted()
 }
 
 // differs reports whether the group would continue elsewhere than at the source. Members that have moved may be ahead.
@@ -70,7 +72,10 @@ func (o *groupOffset) differs() bool {
 	if from := o.topic.from[o.index]; from != nil && o.limit < min(o.source, from.End) {
 		return true
 	}
-	return o.here < o.wanted() || o.here > o.wanted() && !o.reads
+	if o.reads {
+		return o.here < o.wanted()
+	}
+	return o.here != o.wanted()
 }
 
 // toRecord returns the offset that image.MirrorTopic.Groups must hold before the promotion, or -1.
@@ -143,10 +148,10 @@ func readGroups(
 	hasOffsets := func(g source.Group) bool {
 		return slices.ContainsFunc(g.Offsets, func(o source.Offset) bool { return mirrored[o.Topic] })
 	}
-	all := len(m.Topics) == 0 && m.Pattern == ""
+	copiesConfigs := func(g source.Group) bool { return g.Configs != nil && selectsAll(m) }
 	// A group without any offsets may be a consumer that has not committed yet, or one that never does.
 	groups = slices.DeleteFunc(groups, func(g source.Group) bool {
-		return len(g.Offsets) > 0 && !hasOffsets(g) && (g.Configs == nil || !all)
+		return len(g.Offsets) > 0 && !hasOffsets(g) && !copiesConfigs(g)
 	})
 	if err := from.Members(ctx, groups); err != nil {
 		return nil, err
@@ -157,7 +162,7 @@ func readGroups(
 		if g.Warning != "" && (consumes || len(g.Offsets) == 0) {
 			f.warnf("group %q: %s", g.Name, g.Warning)
 		}
-		return !consumes && !g.Denied && (g.Configs == nil || !all)
+		return !consumes && !g.Denied && !copiesConfigs(g)
 	})
 	if m.Source.Protocol == image.ByKafka {
 		omitGroupConfigs(groups, f)
@@ -361,7 +366,8 @@ func (g *manager) recordGroups(ctx context.Context, c *comparison, switching boo
 	var changes []controller.MirrorTopicGroups
 	for _, t := range c.topics {
 		switch old := g.recordedGroups(t); {
-		case hasEnded(t.MirrorTopic) && old.Final, switching && t.State != image.Promoting:
+		case hasEnded(t.MirrorTopic) && old.Final: // later commits are compared with these offsets
+		case switching && t.State != image.Promoting: // the round has already recorded it
 		case !isFinal(t) && slices.Contains(t.progress, nil): // some offsets were left out
 		case old.Final != isFinal(t) || !slices.EqualFunc(old.Groups, wanted[t], same):
 			changes = append(changes,

@@ -13,6 +13,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/mirror/source"
 	"github.com/duolog/duolog/protocol/mirrorapi"
+	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/rpc"
 )
@@ -191,7 +192,8 @@ func (g *manager) round(ctx context.Context, m *image.Mirror) {
 	g.mu.Lock()
 	g.begun++
 	seen, requested := g.seen, g.requested
-	seen.Round, g.requested = g.begun, false
+	seen.Round = g.begun
+	g.requested = false
 	g.mu.Unlock()
 	seen.Began = g.Now()
 	c := &comparison{img: g.Image(), mirror: m, requested: requested}
@@ -214,11 +216,14 @@ func (g *manager) round(ctx context.Context, m *image.Mirror) {
 	summary := &status.Summary
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	switch had := g.summary != nil && len(g.summary.Problems) > 0; {
-	case len(summary.Problems) > 0 && (!had || g.summary.Problems[0] != summary.Problems[0]):
+	had := g.summary != nil && len(g.summary.Problems) > 0
+	has := len(summary.Problems) > 0
+	unchanged := had && has && g.summary.Problems[0] == summary.Problems[0]
+	switch {
+	case has && !unchanged:
 		g.Log.Warn("mirror has problems", "mirror", m.Name, "count", len(summary.Problems), "first",
 			summary.Problems[0])
-	case len(summary.Problems) == 0 && had:
+	case had && !has:
 		g.Log.Info("mirror has recovered", "mirror", m.Name)
 	}
 	g.seen, g.summary = seen, summary
@@ -226,11 +231,14 @@ func (g *manager) round(ctx context.Context, m *image.Mirror) {
 	g.published = make(chan struct{})
 }
 
+// addUnavailable reports an unreachable source. That can be accepted only once no topic is being copied.
 func (c *comparison) addUnavailable(err error) {
 	c.problemf("the source is unavailable: %v", err)
 	f := mirrorapi.Finding{Name: sourceFinding, Text: c.problems[len(c.problems)-1], Temporary: true}
 	for t := range c.img.MirrorTopics(c.mirror.Name) {
-		f.Required = f.Required || c.follows(t) && !hasEnded(t)
+		if c.follows(t) && !hasEnded(t) {
+			f.Required = true
+		}
 	}
 	if f.Required {
 		f.Text += "; if it is lost, switch without it"
@@ -265,8 +273,9 @@ func (g *manager) follow(ctx context.Context, c *comparison, seen *observation, 
 	c.pairTopics()
 	g.noteEnds(c, seen, asked)
 	promoting := topicsIn(c.img, m.Name, image.Promoting)
-	c.switching = (len(promoting) > 0 || m.State == image.Promoting) &&
-		!slices.ContainsFunc(c.topics, func(t *comparedTopic) bool { return t.State == image.Promoting && !t.idle })
+	promotes := len(promoting) > 0 || m.State == image.Promoting
+	busy := slices.ContainsFunc(c.topics, func(t *comparedTopic) bool { return t.State == image.Promoting && !t.idle })
+	c.switching = promotes && !busy
 
 	// The offsets are read after the progress, so those of a switch are at least as new as its records.
 	groupsErr := g.copyGroups(ctx, c)
@@ -276,9 +285,10 @@ func (g *manager) follow(ctx context.Context, c *comparison, seen *observation, 
 	} else {
 		seen.Groups = groupStates(c.groups)
 	}
+	accessDue := c.switching || requested || time.Since(g.accessCopied) > accessInterval
 	if m.State == image.Promoted {
 		g.access = accessResult{}
-	} else if m.State != image.Paused && (c.switching || requested || time.Since(g.accessCopied) > accessInterval) {
+	} else if m.State != image.Paused && accessDue {
 		g.access, g.accessCopied = accessResult{}, time.Now()
 		if err := g.copyAccess(ctx, &g.access); err != nil {
 			g.access.problemf("ACLs and quotas are not copied: %v", err)
@@ -387,11 +397,7 @@ func (g *manager) completePromotions(ctx context.Context) {
 		progress, _ := g.gather(ctx, img, g.name)
 		cmd := &controller.ControlMirror{Mirror: controller.RefOf(m), Do: controller.Complete}
 		for _, t := range switching {
-			if _, exists := img.TopicByID(t.TopicID); !exists || !slices.ContainsFunc(t.Partitions,
-				func(p image.MirrorPartition) bool {
-					at := progress[queueOf(t, &p)]
-					return at == nil || !at.Writable
-				}) {
+			if _, exists := img.TopicByID(t.TopicID); !exists || isWritable(t, progress) {
 				cmd.Topics = append(cmd.Topics, controller.ControlledTopic{Name: t.Name})
 			}
 		}
@@ -400,4 +406,14 @@ func (g *manager) completePromotions(ctx context.Context) {
 		}
 		pause(ctx, completionInterval)
 	}
+}
+
+// isWritable reports whether the leaders of all partitions of a topic have made them writable.
+func isWritable(t *image.MirrorTopic, progress map[message.Queue]*progress) bool {
+	for i := range t.Partitions {
+		if p := progress[queueOf(t, &t.Partitions[i])]; p == nil || !p.Writable {
+			return false
+		}
+	}
+	return true
 }

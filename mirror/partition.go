@@ -101,7 +101,8 @@ func (p *partition) take(ctx context.Context, chunk *source.Chunk) (bytes int, e
 	}
 	records := 0
 	for i := range chunk.Batches {
-		bytes, records = bytes+len(chunk.Batches[i].Batch), records+chunk.Batches[i].Batch.Count()
+		bytes += len(chunk.Batches[i].Batch)
+		records += chunk.Batches[i].Batch.Count()
 	}
 	if p.job == trailing {
 		err = p.appendLate(ctx, chunk)
@@ -119,7 +120,8 @@ func (p *partition) take(ctx context.Context, chunk *source.Chunk) (bytes int, e
 	p.sourceEnd = chunk.End
 	p.verified = true
 	p.err = ""
-	p.denied, p.produced = false, max(p.produced, chunk.Produced)
+	p.denied = false
+	p.produced = max(p.produced, chunk.Produced)
 	return bytes, nil
 }
 

@@ -49,7 +49,9 @@ func (s *Service) serveProgress(ctx context.Context, from rpc.Origin, r *mirrorR
 			q := queueOf(t, placed)
 			state, known := store.Mirrors().State(q)
 			bounds, err := store.Bounds(q)
-			if at, exists := route.Locate(img, q); !exists || at.Shard.ID != from.Shard || !known || err != nil {
+			at, exists := route.Locate(img, q)
+			heldHere := exists && at.Shard.ID == from.Shard
+			if !heldHere || !known || err != nil {
 				continue
 			}
 			p := progress{

@@ -201,7 +201,8 @@ func (g *manager) checkRegistry(ctx context.Context, c *comparison) {
 	promoted := c.mirror.State == image.Promoted
 	pass := g.registry.last.Load()
 	final := c.switching && c.mirror.State == image.Promoting
-	if final || c.requested || pass != nil && pass.promoted != promoted {
+	outdated := pass != nil && pass.promoted != promoted
+	if final || c.requested || outdated {
 		ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 		defer cancel()
 		pass = g.passRegistry(ctx, c.mirror, true)

@@ -39,7 +39,8 @@ func (s *Service) sealRegistry(id image.UUID, in *mirrorapi.Registry) (out image
 			given.User, given.Password = cmp.Or(given.User, credentials.Username()), cmp.Or(given.Password, password)
 		}
 		u, _ := url.Parse(plain) // validated above
-		if u.Scheme == "http" && (in.TLSInsecure || in.CA+in.Certificate+in.Key != "") {
+		hasTLSSettings := in.TLSInsecure || in.CA+in.Certificate+in.Key != ""
+		if u.Scheme == "http" && hasTLSSettings {
 			return out, invalid("the schema registry has TLS settings, so its URLs must begin with https://")
 		}
 		given.TLS = given.TLS || u.Scheme == "https"

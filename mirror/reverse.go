@@ -88,12 +88,14 @@ func reverseRequest(a *mirrorapi.Alter) (r *reverse.Request, err error) {
 	if a.Reverse != nil {
 		r.Reverse = *a.Reverse
 	}
+	swaps := r.Self != nil || r.Registry != nil
+	copiesBack := r.Copy || r.Finish || r.Cancel
 	switch {
 	case r.Finish && r.Cancel:
 		return nil, invalid("a reversal cannot be finished and canceled at once")
 	case r.Force && !r.Finish:
 		return nil, invalid("only the finish of a reversal can be forced")
-	case (r.Self != nil || r.Registry != nil) && (r.Copy || r.Finish || r.Cancel):
+	case swaps && copiesBack:
 		return nil, invalid("this cluster's addresses are needed only to swap the roles of two duolog clusters")
 	case !a.All():
 		r.Selects, err = matcher(a.Topics, a.Pattern)
@@ -120,7 +122,8 @@ func (s *Service) startReversal(
 	for t := range img.MirrorTopics(m.Name) {
 		topics = append(topics, t.SourceName)
 	}
-	if copying || r.Copy || len(topics) == 0 && !swapOnly {
+	nothingToSwap := len(topics) == 0 && !swapOnly
+	if copying || r.Copy || nothingToSwap {
 		return s.reverse.Start(ctx, img, m, to, r, p)
 	}
 	primary, err := to.Tools(ctx, topics, r.Self != nil)

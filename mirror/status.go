@@ -78,7 +78,8 @@ func (s *Service) Status(ctx context.Context, name string, q *mirrorapi.Query) (
 	}
 	shown, partitions := map[string]bool{}, 0
 	for _, t := range topics {
-		shown[t.Name], partitions = q.Partitions, partitions+len(t.Partitions)
+		shown[t.Name] = q.Partitions
+		partitions += len(t.Partitions)
 	}
 	if q.Partitions && partitions > maxDetails {
 		return nil, invalid("the topics have %d partitions, and at most %d can be listed: select fewer topics",
@@ -224,9 +225,8 @@ func (s *Service) reportTopic(
 		}
 	}
 	for _, e := range t.Events {
-		r.Lost, r.Events = r.Lost+e.Lost, append(r.Events, mirrorapi.Event{
-			Time: time.UnixMilli(e.Time).UTC(), Text: e.Text,
-		})
+		r.Lost += e.Lost
+		r.Events = append(r.Events, mirrorapi.Event{Time: time.UnixMilli(e.Time).UTC(), Text: e.Text})
 	}
 	if t.State == image.Promoted {
 		r.LagAtSwitch = &atSwitch.Offsets

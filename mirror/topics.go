@@ -73,7 +73,8 @@ func (s *Service) planTopics(
 	for _, warning := range c.Warnings {
 		f.warnf("%s", warning)
 	}
-	defaults, room := controller.Defaults{MaxMessageBytes: s.MaxMessageBytes()}, 0
+	defaults := controller.Defaults{MaxMessageBytes: s.MaxMessageBytes()}
+	room := 0 // for further partitions in the last command
 	for i := range c.Topics {
 		t := &c.Topics[i]
 		old, known := img.MirrorTopic(t.Name)
@@ -82,17 +83,19 @@ func (s *Service) planTopics(
 		if known {
 			_, exists = img.TopicByID(old.TopicID)
 		}
+		hasOtherID := exists && t.ID != (image.UUID{}) && t.ID != old.SourceID
+		stopped := exists && (old.State == image.Failed || old.State == image.Paused)
+		takesNewTopics := m.State != image.Paused && m.State != image.Promoted
 		switch {
 		case known && hasEnded(old):
 			continue
-		case exists && old.SourceID != t.ID && old.State != image.Failed && t.ID != (image.UUID{}):
+		case hasOtherID && old.State != image.Failed:
 			recreated = append(recreated, controller.MirrorReport{
 				TopicID: old.TopicID, Failed: true,
 				Events: []image.MirrorEvent{{Partition: -1, Text: source.ErrRecreated.Error()}},
 			})
 			continue
-		case exists && (old.State == image.Failed || old.State == image.Paused),
-			!exists && (m.State == image.Paused || m.State == image.Promoted):
+		case stopped, !exists && !takesNewTopics:
 			continue
 		case t.Unsupported != "":
 			f.reject(t.Name, t.Unsupported)
@@ -102,8 +105,8 @@ func (s *Service) planTopics(
 		if exists {
 			keepOwnConfigs(img, old, configs)
 		}
-		if exists && len(old.Partitions) >= len(t.Partitions) && maps.Equal(old.Configs, configs) &&
-			len(newQueues(old, t)) == 0 {
+		hasAllQueues := exists && len(old.Partitions) >= len(t.Partitions) && len(newQueues(old, t)) == 0
+		if hasAllQueues && maps.Equal(old.Configs, configs) {
 			continue
 		}
 		if slices.ContainsFunc(t.Partitions, func(p source.Partition) bool { return p.End < 0 }) {

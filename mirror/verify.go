@@ -262,7 +262,8 @@ func summarize(v *mirrorapi.Verification, img *image.Image, r *verifyResponse, t
 	if all {
 		v.Skipped = append(v.Skipped, r.Skipped[:min(len(r.Skipped), maxListed)]...)
 	}
-	if len(findings) > maxListed || all && len(r.Skipped) > maxListed {
+	omitsSkipped := all && len(r.Skipped) > maxListed
+	if len(findings) > maxListed || omitsSkipped {
 		v.Warnings = append(v.Warnings, fmt.Sprintf("of %d findings and %d skipped topics, at most %d each are listed",
 			len(findings), len(r.Skipped), maxListed))
 	}
@@ -306,7 +307,8 @@ func promotionScope(img *image.Image, mirror string, topics []*image.MirrorTopic
 	selects := selector(topics, all)
 	return func(name string) bool {
 		t, known := img.MirrorTopic(name)
-		return selects(name) && !(known && t.Mirror == mirror && hasEnded(t))
+		promoted := known && t.Mirror == mirror && hasEnded(t)
+		return selects(name) && !promoted
 	}
 }
 

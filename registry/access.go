@@ -82,7 +82,10 @@ func (c *call) allows(n access.Requirement) bool {
 // visibleUse returns a visible version that has a schema, or nil. With live, it skips soft-deleted versions.
 func (c *call) visibleUse(s *image.Schema, live bool) *image.SchemaVersion {
 	for v := range c.all.Uses(s) {
-		if (!live || !v.Deleted) && c.visible(v.Subject) {
+		if live && v.Deleted {
+			continue
+		}
+		if c.visible(v.Subject) {
 			return v
 		}
 	}

@@ -39,7 +39,8 @@ func (c *call) checkLegacySettings(changes schemasync.Settings) error {
 
 // checkLegacyText rejects a schema that those nodes could not parse.
 func (c *call) checkLegacyText(s *candidate) error {
-	if !c.legacy() || s.parsed != nil && s.parsed.Dialect() == schema.Standard {
+	standard := s.parsed != nil && s.parsed.Dialect() == schema.Standard
+	if !c.legacy() || standard {
 		return nil
 	}
 	context, _ := image.SplitSubject(c.subject)

@@ -75,15 +75,20 @@ func (c *call) find(s *candidate, withDeleted, loosely bool) (found *image.Schem
 	best := 0
 	for _, stored := range similar {
 		v, ok := c.all.VersionWithID(c.subject, stored.ID)
-		if !ok || stored.Context != context || v.Deleted && !withDeleted || s.onlyLatest && v != newest ||
-			!c.sameAnnotations(s, stored, v) {
+		if !ok || stored.Context != context {
+			continue
+		}
+		hidden := v.Deleted && !withDeleted
+		superseded := s.onlyLatest && v != newest
+		if hidden || superseded || !c.sameAnnotations(s, stored, v) {
 			continue
 		}
 		rank, err := c.rank(s, stored)
 		if err != nil {
 			return nil, err
 		}
-		if rank == noMatch || rank == sameNormalized && !loosely {
+		matches := rank == sameText || (rank == sameNormalized && loosely)
+		if !matches {
 			continue
 		}
 		// Within a rank, a version is better if its number does not have to be disregarded.
@@ -91,11 +96,13 @@ func (c *call) find(s *candidate, withDeleted, loosely bool) (found *image.Schem
 		if c.legacy() || versionIn(&stored.SchemaContent) == versionIn(&s.SchemaContent) {
 			score++
 		}
-		if score > best || score == best && v.Version > found.Version {
+		winsTie := score == best && v.Version > found.Version
+		if score > best || winsTie {
 			found, best = v, score
 		}
 	}
-	if found == nil && s.Type == typeAvro && s.parsed != nil && len(s.References) == 0 {
+	mayBeInlined := s.Type == typeAvro && s.parsed != nil && len(s.References) == 0
+	if found == nil && mayBeInlined {
 		return c.findInlined(s, withDeleted)
 	}
 	return found, nil
@@ -123,7 +130,10 @@ func (c *call) findInlined(s *candidate, withDeleted bool) (*image.SchemaVersion
 		if err != nil { // a reference is hidden, or an imported schema cannot be parsed
 			continue
 		}
-		if parsed.Resolved() == s.canonical || s.normalize && parsed.ResolvedNormalized() == s.canonical {
+		if parsed.Resolved() == s.canonical {
+			return v, nil
+		}
+		if s.normalize && parsed.ResolvedNormalized() == s.canonical {
 			return v, nil
 		}
 	}
@@ -133,8 +143,9 @@ func (c *call) findInlined(s *candidate, withDeleted bool) (*image.SchemaVersion
 // sameAnnotations reports whether the schema of a version has the candidate's type, and its metadata and rules if
 // given.
 func (c *call) sameAnnotations(s *candidate, stored *image.Schema, v *image.SchemaVersion) bool {
+	otherRules := s.hasRuleSet && stored.RuleSet != s.RuleSet
 	switch {
-	case stored.Type != s.Type || s.hasRuleSet && stored.RuleSet != s.RuleSet:
+	case stored.Type != s.Type || otherRules:
 		return false
 	case !s.hasMetadata || stored.Metadata == s.Metadata:
 		return true

@@ -54,7 +54,9 @@ func (c *call) getMode() (any, error) {
 	if !has && !c.flag("defaultToGlobal") {
 		return nil, fail(codeNoSubjectMode, "Subject '%s' does not have subject-level mode configured", clip(c.subject))
 	}
-	if c.checkNotMirrored() != nil && (!has || schemasync.IsRegistryScope(c.subject)) {
+	mirrored := c.checkNotMirrored() != nil
+	followsRegistry := !has || schemasync.IsRegistryScope(c.subject)
+	if mirrored && followsRegistry {
 		return modeBody{modeReadOnly}, nil
 	}
 	return modeBody{c.mode()}, nil
@@ -80,7 +82,8 @@ func (c *call) putMode() (any, error) {
 		if err := c.require(toImport); err != nil {
 			return nil, err
 		}
-		if mode == modeImport && c.mode() != modeImport && !c.flag("force") && c.hasLiveVersions() {
+		beginsImport := mode == modeImport && c.mode() != modeImport
+		if beginsImport && !c.flag("force") && c.hasLiveVersions() {
 			return nil, fail(codeNotPermitted, "Cannot import since found existing subjects; use force=true to import "+
 				"next to them")
 		}

@@ -188,7 +188,8 @@ func (c *call) importSchema(s *candidate) (any, error) {
 		exists = exists && !v.Deleted
 	}
 	replace := exists && v.Deleted && !c.legacy()
-	if exists && !replace && v.ID == s.id && controller.SameSchema(&c.all.SchemaOf(v).SchemaContent, &s.SchemaContent) {
+	hasID := exists && !replace && v.ID == s.id
+	if hasID && controller.SameSchema(&c.all.SchemaOf(v).SchemaContent, &s.SchemaContent) {
 		return c.describe(v)
 	}
 	return c.store(s, replace)

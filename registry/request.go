@@ -93,7 +93,8 @@ func (c *call) versionNumber() (int32, error) {
 		return latest, nil
 	}
 	n, err := strconv.ParseInt(given, 10, 32)
-	if err != nil || n < 1 && n != latest {
+	inRange := n >= 1 || n == latest
+	if err != nil || !inRange {
 		return 0, fail(codeInvalidVersion, "The specified version '%s' is not a valid version id. Use a number from 1 "+
 			`to 2147483647, or "latest".`, clip(given))
 	}
@@ -112,11 +113,17 @@ func checkSubject(subject string) error {
 		reason = "it contains a control character or is not UTF-8"
 	case !contextPattern.MatchString(context):
 		reason = `a context consists of letters, digits, ".", "_" and "-"`
-	case name == "__GLOBAL" || name == "__EMPTY" || strings.HasPrefix(subject, ":.:") || strings.HasPrefix(name, ":."),
-		strings.HasPrefix(name, allContexts):
+	case isReserved(subject, name):
 		reason = "the name is reserved"
 	default:
 		return nil
 	}
 	return fail(codeInvalidSubject, "The specified subject '%s' is not valid: %s", text.Name(subject), reason)
+}
+
+// isReserved reports whether a subject, or its name within its context, would be read as a scope or as another context.
+func isReserved(subject, name string) bool {
+	namesScope := name == "__GLOBAL" || name == "__EMPTY"
+	namesContext := strings.HasPrefix(name, ":.") || strings.HasPrefix(name, allContexts)
+	return namesScope || namesContext || strings.HasPrefix(subject, ":.:")
 }

@@ -128,8 +128,8 @@ func (c *call) listSchemas() (any, error) {
 			newest, _ := c.all.Latest(s.Name, c.includes(true))
 			for v := range c.all.Versions(s.Name, c.includes(true)) {
 				content := &c.all.SchemaOf(v).SchemaContent
-				if v != newest && c.flag("latestOnly") || !c.includes(v.Deleted) ||
-					!hasRuleType(content, c.query.Get("ruleType")) {
+				superseded := v != newest && c.flag("latestOnly")
+				if superseded || !c.includes(v.Deleted) || !hasRuleType(content, c.query.Get("ruleType")) {
 					continue
 				}
 				out := newSchemaResponse(content).at(v)

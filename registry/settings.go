@@ -56,8 +56,9 @@ func (c *call) configure(changes schemasync.Settings) (next schemasync.Settings,
 // storeSettings replaces the settings of the subject, after it has removed the empty ones from next.
 func (c *call) storeSettings(next schemasync.Settings) error {
 	maps.DeleteFunc(next, func(_, value string) bool { return value == "" })
-	if s := c.read(c.subject); len(next) > 0 && s.Versions == 0 && s.Config == nil &&
-		c.all.Count().Subjects >= maxSubjects {
+	s := c.read(c.subject)
+	addsSubject := len(next) > 0 && s.Versions == 0 && s.Config == nil
+	if addsSubject && c.all.Count().Subjects >= maxSubjects {
 		return fail(codeNotPermitted, "The registry has reached its limit of %s subjects", text.Number(maxSubjects))
 	}
 	_, err := c.propose(&controller.ConfigureSubject{SubjectChange: c.change(), Configs: next})

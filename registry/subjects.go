@@ -50,8 +50,9 @@ func (c *call) listSubjects() (any, error) {
 func (c *call) listContexts() (any, error) {
 	names := []string{image.DefaultContext}
 	for s := range c.all.Subjects(":.") {
-		if context, _ := image.SplitSubject(s.Name); s.Versions > 0 && context != names[len(names)-1] &&
-			c.visible(s.Name) {
+		context, _ := image.SplitSubject(s.Name)
+		listed := context == names[len(names)-1] // the subjects of a context are adjacent
+		if s.Versions > 0 && !listed && c.visible(s.Name) {
 			names = append(names, context)
 		}
 	}
@@ -75,7 +76,9 @@ func (c *call) deleteContext() (any, error) {
 
 // checkExists returns an error unless the subject has a version.
 func (c *call) checkExists(withDeleted bool) error {
-	if s := c.read(c.subject); s.Versions == 0 || s.Live == 0 && !withDeleted {
+	s := c.read(c.subject)
+	hidden := s.Live == 0 && !withDeleted
+	if s.Versions == 0 || hidden {
 		return noSubject(c.subject)
 	}
 	return nil

@@ -201,7 +201,8 @@ func (s *Server) SetFetcher(f schemasync.Fetcher) { s.fetch = f }
 // A record can be copied before its schema, and consumers do not retry a 404.
 func (c *call) fetchMissing(notFound error) (asked bool, err error) {
 	e, ok := errors.AsType[*apiError](notFound)
-	if !ok || e.Code != codeNoSchema || c.route.kind != immutable || c.fetch == nil || c.checkNotMirrored() == nil {
+	lacksSchema := ok && e.Code == codeNoSchema && c.route.kind == immutable
+	if !lacksSchema || c.fetch == nil || c.checkNotMirrored() == nil {
 		return false, nil
 	}
 	id, valid := c.pathID()

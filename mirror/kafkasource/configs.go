@@ -84,7 +84,8 @@ func setConfigs(t *source.Topic, configs []kmsg.DescribeConfigsResponseResourceC
 	}
 	unlimited := strconv.FormatInt(math.MaxInt64, 10)
 	for _, name := range []string{image.TimestampBeforeMaxMs, image.TimestampAfterMaxMs} {
-		if own := t.Configs[name]; difference != "" && (own == "" || own == unlimited) {
+		hasOwnLimit := t.Configs[name] != "" && t.Configs[name] != unlimited
+		if difference != "" && !hasOwnLimit {
 			t.Configs[name] = difference
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -44,9 +43,7 @@ func NewDestination(c source.Config) (*Destination, error) {
 
 // needs names the right that a denied request lacks. It returns other errors unchanged.
 func needs(err error, right string) error {
-	var denied *kadm.AuthError
-	if errors.As(err, &denied) || errors.Is(err, kerr.TopicAuthorizationFailed) ||
-		errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	if denied(err) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) {
 		return errors.New(lacks(right))
 	}
 	return err
@@ -130,8 +127,9 @@ func (d *Destination) MissingRights(ctx context.Context, topics, groups []string
 			continue // a commit reports the right
 		}
 		for _, g := range shard.Resp.(*kmsg.DescribeGroupsResponse).Groups {
-			if g.ErrorCode == kerr.GroupAuthorizationFailed.Code ||
-				g.ErrorCode == 0 && denies(g.AuthorizedOperations, kmsg.ACLOperationRead) {
+			hidden := g.ErrorCode == kerr.GroupAuthorizationFailed.Code
+			unreadable := g.ErrorCode == 0 && denies(g.AuthorizedOperations, kmsg.ACLOperationRead)
+			if hidden || unreadable {
 				missing = append(missing, lacks(fmt.Sprintf("Read on group %q", g.Group)))
 			}
 		}

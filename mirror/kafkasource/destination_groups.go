@@ -35,7 +35,8 @@ func (d *Destination) Positions(ctx context.Context, groups []*source.GroupAt) e
 		if g.Share {
 			g.Err = d.sharePositions(ctx, g)
 		} else {
-			names, byName[g.Name] = append(names, g.Name), g
+			names = append(names, g.Name)
+			byName[g.Name] = g
 		}
 	}
 	for part := range slices.Chunk(names, groupsPerRequest) {
@@ -97,11 +98,16 @@ func (d *Destination) Commit(ctx context.Context, g *source.GroupAt, offsets []s
 	} else {
 		err = d.admin.CommitAllOffsets(ctx, g.Name, wanted)
 	}
-	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) ||
-		errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration) {
+	if hasMembers(err) {
 		return source.ErrGroupActive
 	}
 	return needs(err, fmt.Sprintf("Read on group %q or on one of its topics", g.Name))
+}
+
+// hasMembers reports whether a coordinator has rejected a commit from outside the group because the group is not empty.
+func hasMembers(err error) bool {
+	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) ||
+		errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration)
 }
 
 func (d *Destination) commitShare(ctx context.Context, group string, wanted kadm.Offsets) error {

@@ -64,7 +64,8 @@ func (s *Source) Lanes(ctx context.Context, cursors []*source.Cursor) (lanes []s
 		case p == nil || p.Leader < 0:
 			c.Err = errors.New("the partition has no leader at the source")
 		default:
-			byLeader[p.Leader], epochs[c] = append(byLeader[p.Leader], c), p.LeaderEpoch
+			byLeader[p.Leader] = append(byLeader[p.Leader], c)
+			epochs[c] = p.LeaderEpoch
 		}
 	}
 	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {

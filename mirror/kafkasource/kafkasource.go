@@ -202,8 +202,8 @@ func (s *Source) listOffsets(ctx context.Context, wanted map[string][]int32, tim
 
 // undisclosed reports whether a request failed because the source does not offer it to this user.
 func undisclosed(err error) bool {
-	return denied(err) || errors.Is(err, kerr.UnsupportedVersion) ||
-		err != nil && strings.Contains(err.Error(), "broker is too old") // franz-go has no sentinel for it
+	tooOld := err != nil && strings.Contains(err.Error(), "broker is too old") // franz-go has no sentinel for it
+	return denied(err) || errors.Is(err, kerr.UnsupportedVersion) || tooOld
 }
 
 // denied reports whether a request failed because the user lacks a right on the cluster.

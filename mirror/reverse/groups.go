@@ -37,7 +37,7 @@ type groupCopy struct {
 // groupNote says why a group's offsets in a topic are not final at the source.
 type groupNote struct {
 	topic string
-	state string // of the group, if the note is its first
+	state string // of the group, if the note is its first; empty for the note that the group has members here
 	text  string
 	level noteLevel
 }
@@ -51,6 +51,7 @@ const (
 	failure                    // like harmful, but a problem
 )
 
+// notef adds a note, unless the topic has one with that state: the first partition stands for the others.
 func (c *groupCopy) notef(topic, state string, level noteLevel, format string, args ...any) {
 	if !slices.ContainsFunc(c.notes, func(n groupNote) bool { return n.topic == topic && n.state == state }) {
 		c.notes = append(c.notes, groupNote{topic, state, fmt.Sprintf(format, args...), level})
@@ -175,15 +176,17 @@ func (r *round) reportGroup(c *groupCopy) {
 	state := mirrorapi.GroupCopied
 	for _, n := range c.notes {
 		line := text.Message(fmt.Sprintf("group %q in topic %q %s", c.local.Name, n.topic, n.text))
-		if n.state != "" && (state == mirrorapi.GroupCopied || n.level == failure) {
+		overrides := state == mirrorapi.GroupCopied || n.level == failure
+		if n.state != "" && overrides {
 			state = n.state
 		}
 		// Running consumers are normally in the middle of their work.
 		running := slices.ContainsFunc(c.notes, func(other groupNote) bool { return other.state == "" })
+		expected := n.level == transient || n.state == "" || (running && n.state == mirrorapi.GroupInexact)
 		switch {
 		case n.level == failure:
 			r.Problems = append(r.Problems, line)
-		case n.level != transient && n.state != "" && !(running && n.state == mirrorapi.GroupInexact):
+		case !expected:
 			r.Warnings = append(r.Warnings, line)
 		}
 		switch t := r.reversal.Topic(n.topic); {

@@ -127,8 +127,9 @@ func (l *ledger) locate(offset int64) (remote int64, within *span) {
 	if i < 0 {
 		return l.Base, nil
 	}
+	complete := i < len(l.Spans)-1 || !l.open()
 	switch s := &l.Spans[i]; {
-	case offset >= s.LocalEnd && (i < len(l.Spans)-1 || !l.open()):
+	case offset >= s.LocalEnd && complete:
 		return s.RemoteEnd, nil
 	case s.Kind == linear:
 		return s.Remote + offset - s.Local, nil

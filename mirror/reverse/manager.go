@@ -35,8 +35,8 @@ type manager struct {
 	*Service
 	to source.Destination
 
-	grown   map[image.UUID]int // the added partitions that the source is known to have
-	written map[groupQueue]int64
+	grown   map[image.UUID]int   // the added partitions that the source is known to have
+	written map[groupQueue]int64 // the offsets that the manager has committed or confirmed at the source
 	// clean is the revision of the reversal if the last round has found nothing to wait for, or 0.
 	clean uint64
 
@@ -62,7 +62,8 @@ func (r *round) waitf(format string, args ...any) {
 
 // fail records a problem that also keeps every topic from finishing.
 func (r *round) fail(problems ...string) {
-	r.Problems, r.Waiting = append(r.Problems, problems...), append(r.Waiting, problems...)
+	r.Problems = append(r.Problems, problems...)
+	r.Waiting = append(r.Waiting, problems...)
 }
 
 func (s *Service) serveObservation(_ context.Context, _ rpc.Origin, mirror *string) (observation, error) {
@@ -100,12 +101,16 @@ func (s *Service) Manage(ctx context.Context, m *image.Mirror) {
 		g.mu.Unlock()
 		next := time.Now().Add(max(roundInterval, 4*time.Since(began)))
 		pause(ctx, finishInterval)
-		for ctx.Err() == nil && time.Now().Before(next) && s.Image().SharesMirrors(r.img) &&
-			!slices.ContainsFunc(r.reversal.Topics, isFinishing) {
+		if slices.ContainsFunc(r.reversal.Topics, isFinishing) {
+			continue
+		}
+		for ctx.Err() == nil && time.Now().Before(next) && s.Image().SharesMirrors(r.img) {
 			pause(ctx, finishInterval)
 		}
 	}
 }
+
+func isReversing(t image.ReversedTopic) bool { return t.State == image.Reversing }
 
 func isFinishing(t image.ReversedTopic) bool { return t.State == image.Finishing }
 
@@ -158,6 +163,7 @@ func (g *manager) copySchemas(ctx context.Context, r *round) {
 	r.failUnlessForced(problems)
 }
 
+// failUnlessForced is like fail, but only topics that finish without force wait for the problems.
 func (r *round) failUnlessForced(problems []string) {
 	r.Problems = append(r.Problems, problems...)
 	if slices.ContainsFunc(r.reversal.Topics, func(t image.ReversedTopic) bool { return isFinishing(t) && !t.Forced }) {
@@ -175,9 +181,9 @@ const forceAdvice = " (--force accepts that)"
 func (g *manager) followTopics(ctx context.Context, r *round, groups []localGroup) {
 	d := newDraft(r.img, r.mirror)
 	if selection, err := g.Selection(r.img, r.mirror); err == nil && d.All {
+		// A topic that appears while the whole mirror is finishing finishes with it.
 		state := image.Reversing
-		if slices.ContainsFunc(d.Topics, isFinishing) &&
-			!slices.ContainsFunc(d.Topics, func(t image.ReversedTopic) bool { return t.State == image.Reversing }) {
+		if slices.ContainsFunc(d.Topics, isFinishing) && !slices.ContainsFunc(d.Topics, isReversing) {
 			state = image.Finishing
 		}
 		for topic := range r.img.Topics() {

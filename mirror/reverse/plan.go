@@ -100,7 +100,9 @@ func (s *Service) Start(
 		return fault.New(fault.Invalid, "cannot read the source of mirror %q: %v", m.Name, err)
 	}
 	p.Errors = append(p.Errors, missing...)
-	d.All = d.All || r.Selects == nil && slices.ContainsFunc(d.Topics, isUnfinished)
+	if r.Selects == nil && slices.ContainsFunc(d.Topics, isUnfinished) {
+		d.All = true
+	}
 	return s.apply(ctx, d, r, p)
 }
 
@@ -124,13 +126,14 @@ func (s *Service) selectTopics(
 	unpromoted := 0
 	for topic := range d.img.Topics() {
 		mirrored, ok := d.img.MirrorOf(topic)
+		userTopic := !topic.Internal && topic.Name != image.OffsetsTopic
 		switch {
 		case !r.selects(topic.Name):
 		case d.belongs(topic, selection):
 			d.add(topic, d.nameAtSource(topic), image.Reversing)
 		case ok && mirrored.Mirror == d.mirror.Name && mirrored.ReadOnly():
 			unpromoted++
-		case !ok && !topic.Internal && d.Topic(topic.Name) == nil && topic.Name != image.OffsetsTopic:
+		case !ok && userTopic && d.Topic(topic.Name) == nil:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("topic %q is not copied back, because it is older than the "+
 				"mirror or not selected by it; name it with --topic to include it", topic.Name))
 		}

@@ -68,7 +68,10 @@ func (l *lane) eachBatch(
 			continue
 		}
 		more := int64(got.Next) > from
-		for i := 0; i < len(got.Batches) && int64(got.Batches[i].BaseOffset) < to && more && err == nil; i++ {
+		for i := range got.Batches {
+			if err != nil || !more || int64(got.Batches[i].BaseOffset) >= to {
+				break
+			}
 			more, err = visit(&got.Batches[i])
 		}
 		got.Release()
@@ -196,7 +199,8 @@ func Origin(q message.Queue, b *rocketcore.MirrorBatch) (offset int64, ok bool) 
 		if h.Key == source.OriginProperty {
 			number, ok := strings.CutPrefix(string(h.Value), originPrefix(q, attributes[0].ReconsumeTimes))
 			offset, err := strconv.ParseInt(number, 10, 64)
-			return offset, ok && err == nil && offset >= 0 && offset < math.MaxInt64
+			valid := err == nil && offset >= 0 && offset < math.MaxInt64
+			return offset, ok && valid
 		}
 	}
 	return 0, false

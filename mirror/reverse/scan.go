@@ -36,7 +36,12 @@ func (l *lane) eachRemote(
 		to = min(to, page.End) // so that other producers cannot prolong the scan
 		for i := range page.Batches {
 			b := &page.Batches[i]
-			if base := int64(b.Base); base >= to || base+int64(b.Batch.Span()) > from && !visit(b) {
+			base := int64(b.Base)
+			if base >= to {
+				return max(base, from), page.End, nil
+			}
+			overlaps := base+int64(b.Batch.Span()) > from
+			if overlaps && !visit(b) {
 				return max(base, from), page.End, nil
 			}
 		}
@@ -61,7 +66,8 @@ func (l *lane) scan(ctx context.Context, finished bool) error {
 		return err
 	}
 	next, end, err := l.eachRemote(ctx, g.Scanned, math.MaxInt64, func(b *rocketcore.MirrorBatch) bool {
-		if !l.recognize(b) && !finished && !b.Batch.IsControl() {
+		own := l.recognize(b)
+		if !own && !finished && !b.Batch.IsControl() {
 			l.noteForeign(b)
 		}
 		return true
@@ -91,8 +97,8 @@ func (l *lane) recognize(b *rocketcore.MirrorBatch) bool {
 		if g.Producer.ID < 0 || b.Batch.ProducerID() != g.Producer.ID {
 			return false
 		}
-		if g.Pending != nil && b.Batch.ProducerEpoch() == g.Producer.Epoch &&
-			b.Batch.BaseSequence() == g.Producer.Sequence {
+		isNext := b.Batch.ProducerEpoch() == g.Producer.Epoch && b.Batch.BaseSequence() == g.Producer.Sequence
+		if g.Pending != nil && isNext {
 			l.notePending(int64(b.Base))
 		} else {
 			g.Duplicates += int64(b.Batch.Count())
@@ -110,6 +116,7 @@ func (l *lane) recognize(b *rocketcore.MirrorBatch) bool {
 	return own
 }
 
+// noteForeign accounts for a batch of another producer. If the mirror appends it here too, it awaits its local copy.
 func (l *lane) noteForeign(b *rocketcore.MirrorBatch) {
 	g := &l.ledger
 	if !l.trailed {

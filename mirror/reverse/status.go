@@ -41,7 +41,8 @@ func (s *Service) Status(ctx context.Context, img *image.Image, m *image.Mirror)
 			continue
 		}
 		topic, delayed := summarize(t, partitions, progress)
-		r.Topics, r.Delayed = append(r.Topics, topic), r.Delayed+delayed
+		r.Topics = append(r.Topics, topic)
+		r.Delayed += delayed
 		r.Lag = addLag(r.Lag, topic.Lag)
 		topic.Foreign = 0 // the mirror reports these records as a finding
 		if t.Forced {

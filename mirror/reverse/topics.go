@@ -87,8 +87,9 @@ func (d *draft) belongs(topic *image.Topic, selection *source.Selection) bool {
 		return mirrored.Mirror == d.mirror.Name && mirrored.State == image.Promoted && !mirrored.Detached
 	}
 	other, _ := d.img.Reversed(topic.ID)
-	return other == nil && !topic.Internal && !controller.Reserved(topic.Name) && topic.Created >= d.mirror.Created &&
-		selection.Selects(topic.Name)
+	userTopic := !topic.Internal && !controller.Reserved(topic.Name)
+	createdSince := topic.Created >= d.mirror.Created
+	return other == nil && userTopic && createdSince && selection.Selects(topic.Name)
 }
 
 // groupTopics visits the retry and dead-letter topics of the groups that consume some of the draft's topics, with their

@@ -141,7 +141,8 @@ func (l *lane) matchLate(e *entry) bool {
 	}
 	g.note(run{e.offset, e.offset + 1}, w.offsets[i])
 	w.offsets, w.digests = w.offsets[i+1:], w.digests[i+1:]
-	g.Unmatched, g.Late = g.Unmatched-int64(i+1), w.next
+	g.Unmatched -= int64(i + 1) // retention has deleted the local copies of the earlier ones
+	g.Late = w.next
 	if len(w.offsets) > 0 {
 		g.Late = w.offsets[0]
 	}

@@ -58,8 +58,9 @@ func (b *brokerState) load(ctx context.Context) (err error) {
 
 // isSystem reports whether a broker has created a topic for itself (class TopicConfigManager).
 func (b *brokerState) isSystem(name string) bool {
-	return controller.Reserved(name) && !image.GroupTopic(name) || name == "BenchmarkTest" ||
-		name == b.Name || name == b.Cluster || name == b.Cluster+"_REPLY_TOPIC"
+	reserved := controller.Reserved(name) && !image.GroupTopic(name)
+	namedAfterBroker := name == b.Name || name == b.Cluster || name == b.Cluster+"_REPLY_TOPIC"
+	return reserved || namedAfterBroker || name == "BenchmarkTest"
 }
 
 // selectBrokers returns the selected brokers, and lists them and all clusters in a catalog.
@@ -85,7 +86,7 @@ func (s *Source) Catalog(ctx context.Context, selection *source.Selection) (*sou
 	if err != nil {
 		return nil, err
 	}
-	states, groupTopics := make([]brokerState, len(brokers)), map[string]string{}
+	states := make([]brokerState, len(brokers))
 	for i := range states {
 		b := &states[i]
 		b.broker = brokers[i]
@@ -93,42 +94,22 @@ func (s *Source) Catalog(ctx context.Context, selection *source.Selection) (*sou
 			return nil, err
 		}
 	}
-	selected := map[string]bool{}
-	for i := range states {
-		for key := range states[i].offsets.Offsets {
-			topic, group, _ := strings.Cut(key, "@")
-			if image.GroupTopic(topic) {
-				continue
-			}
-			retry := image.RetryPrefix + group
-			for _, name := range []string{retry, image.DeadLetterPrefix + group, image.PopRetryTopic(group, topic),
-				retry + "_" + topic, retry + "+" + topic} {
-				selected[name] = selected[name] || selection.Selects(topic)
-			}
-			groupTopics[retry+"_"+topic] = image.PopRetryTopic(group, topic)
-			groupTopics[retry+"+"+topic] = image.PopRetryTopic(group, topic)
-		}
-	}
-	for i := range states {
-		for key := range states[i].offsets.Offsets { // a group whose own name looks like that of a POP retry topic
-			_, group, _ := strings.Cut(key, "@")
-			delete(groupTopics, image.RetryPrefix+group)
-		}
-	}
+	selected, renamed := findGroupTopics(states, selection)
 	topics, skipped := map[string]*source.Topic{}, map[string]mirrorapi.SkippedTopic{}
 	for i := range states {
 		b := &states[i]
 		var held []string
 		for _, name := range slices.Sorted(maps.Keys(b.Topics)) {
+			included := selected[name] || selection.Includes(name)
 			switch {
 			case b.isSystem(name):
 				skipped[name] = mirrorapi.SkippedTopic{Name: name, Reason: "system topic"}
 				continue
-			case selection.Excludes(name) || !selected[name] && !selection.Includes(name):
+			case selection.Excludes(name) || !included:
 				skipped[name] = selection.Skipped(name)
 				continue
 			case topics[name] == nil:
-				topics[name] = &source.Topic{Name: cmp.Or(groupTopics[name], name), SourceName: name}
+				topics[name] = &source.Topic{Name: cmp.Or(renamed[name], name), SourceName: name}
 			}
 			c.Warnings = append(c.Warnings, b.addTo(topics[name])...)
 			held = append(held, topics[name].Name)
@@ -161,6 +142,37 @@ func (s *Source) Catalog(ctx context.Context, selection *source.Selection) (*sou
 		}
 	}
 	return c, s.addOffsets(ctx, brokers, c.Topics)
+}
+
+// findGroupTopics derives the names of retry and dead-letter topics from the brokers' committed offsets. selected holds
+// those of the groups that consume a selected topic. renamed maps POP retry topics to their names here.
+func findGroupTopics(
+	states []brokerState, selection *source.Selection,
+) (selected map[string]bool, renamed map[string]string) {
+	selected = map[string]bool{}
+	renamed = map[string]string{}
+	for i := range states {
+		for key := range states[i].offsets.Offsets {
+			topic, group, _ := strings.Cut(key, "@")
+			if image.GroupTopic(topic) {
+				continue
+			}
+			retry := image.RetryPrefix + group
+			for _, name := range []string{retry, image.DeadLetterPrefix + group, image.PopRetryTopic(group, topic),
+				retry + "_" + topic, retry + "+" + topic} {
+				selected[name] = selected[name] || selection.Selects(topic)
+			}
+			renamed[retry+"_"+topic] = image.PopRetryTopic(group, topic)
+			renamed[retry+"+"+topic] = image.PopRetryTopic(group, topic)
+		}
+	}
+	for i := range states {
+		for key := range states[i].offsets.Offsets { // a group whose own name looks like that of a POP retry topic
+			_, group, _ := strings.Cut(key, "@")
+			delete(renamed, image.RetryPrefix+group)
+		}
+	}
+	return selected, renamed
 }
 
 // addTo adds the broker's queues and settings of a topic, and returns warnings.
@@ -217,8 +229,9 @@ func (b *brokerState) addConfigs(t *source.Topic, config *remoting.TopicConfig) 
 	raise := func(name, value string, unit int64) { // a negative limit is none
 		limit, err := strconv.ParseInt(value, 10, 64)
 		old, unset := strconv.ParseInt(t.Configs[name], 10, 64)
+		unlimited := unset == nil && old < 0
 		switch {
-		case err != nil, unset == nil && old < 0:
+		case err != nil, unlimited:
 		case limit < 0 || limit > math.MaxInt64/unit:
 			t.Configs[name] = "-1"
 		default:
@@ -279,7 +292,8 @@ func (b *broker) describeQueue(ctx context.Context, topic string, p *source.Part
 	if p.End, err = b.offset(ctx, remoting.GetMaxOffset, topic, p.Number); err != nil || p.End <= p.Start {
 		return err
 	}
-	if known.Oldest > 0 && known.Start == p.Start && known.End <= p.End { // the request reads the broker's disk
+	sameFirstMessage := known.Oldest > 0 && known.Start == p.Start && known.End <= p.End
+	if sameFirstMessage { // the request reads the broker's disk
 		p.Oldest = known.Oldest
 		return nil
 	}

@@ -146,7 +146,8 @@ func (d *Destination) growOn(ctx context.Context, name, topic string, count int,
 	if !exists {
 		t.Perm, t.Filter = rocketfmt.PermRead|rocketfmt.PermWrite, "SINGLE_TAG"
 	}
-	if !exists && s.MessageType != "" && s.MessageType != image.NormalMessages && !image.GroupTopic(topic) {
+	typed := s.MessageType != "" && s.MessageType != image.NormalMessages && !image.GroupTopic(topic)
+	if !exists && typed {
 		r.Field("attributes", "+message.type="+s.MessageType)
 	}
 	_, err = b.call(ctx, r.Field("topic", topic).Field("defaultTopic", templateTopic).

@@ -19,7 +19,8 @@ func (d *Destination) Positions(ctx context.Context, groups []*source.GroupAt) e
 	}
 	byName := map[string]*source.GroupAt{}
 	for _, g := range groups {
-		g.Committed, byName[g.Name] = map[source.Address]int64{}, g
+		g.Committed = map[source.Address]int64{}
+		byName[g.Name] = g
 	}
 	for _, b := range brokers {
 		var table remoting.OffsetTable
@@ -77,6 +78,7 @@ func (d *Destination) commitOn(
 	}
 	var active error
 	for _, o := range offsets {
+		// Pull consumers need not subscribe, and members may read retry topics without listing them.
 		_, subscribed := members.Subscriptions[o.Topic]
 		subscribed = subscribed || len(members.Subscriptions) == 0 || image.GroupTopic(o.Topic)
 		if subscribed && len(members.Connections) > 0 {

@@ -55,10 +55,10 @@ func (l *backlog) extend(ctx context.Context, b *broker, q queueKey, to int64) e
 	reader, cursor := lane{broker: *b}, &source.Cursor{Topic: q.topic, Queue: q.Queue}
 	for pulls := 0; pulls < backlogPulls && l.end() < to && len(l.topics) < maxBacklog; pulls++ {
 		response, err := reader.pull(ctx, cursor, l.end(), int(min(to-l.end(), pullMessages)), 0)
-		if rejected(err) || err == nil && len(response.Body) == 0 {
+		if rejected(err) {
 			return nil
 		}
-		if err != nil {
+		if err != nil || len(response.Body) == 0 {
 			return err
 		}
 		for rest := response.Body; len(rest) > 0; {

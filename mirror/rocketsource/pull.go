@@ -152,8 +152,8 @@ func isReleased(m *remoting.Message) bool {
 		return m.StoreTime-m.BornTime > checkedAfterMs
 	}
 	for name := range rocketfmt.Properties(m.Properties) {
-		if name == delivery.RealTopic || name == delivery.TimerOut || message.Delays(name) ||
-			name == source.OriginProperty {
+		delayed := name == delivery.RealTopic || name == delivery.TimerOut || message.Delays(name)
+		if delayed || name == source.OriginProperty {
 			return true
 		}
 	}

@@ -40,11 +40,17 @@ type Client struct {
 // ParseURL validates the URL of a registry, and separates the credentials from it. Errors do not repeat the URL.
 func ParseURL(address string) (plain string, credentials *url.Userinfo, err error) {
 	u, err := url.Parse(strings.TrimSpace(address))
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery+u.Fragment != "" {
+	if err != nil || !isBaseURL(u) {
 		return "", nil, errors.New("the registry's address must be a URL such as http://host:8081")
 	}
 	credentials, u.User = u.User, nil
 	return strings.TrimRight(u.String(), "/"), credentials, nil
+}
+
+// isBaseURL reports whether the paths of requests can be appended to a URL.
+func isBaseURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Host != "" && u.RawQuery+u.Fragment == ""
 }
 
 // Origin returns the name under which copies from this registry are recorded.
@@ -68,6 +74,12 @@ func hasStatus(err error, statuses ...int) bool {
 
 func isNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }
 
+// isClientError reports whether a registry has responded with an error that its other nodes would return too.
+func isClientError(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Status < http.StatusInternalServerError
+}
+
 // isRejection reports whether a registry has rejected one change, and may accept others.
 func isRejection(err error) bool {
 	return hasStatus(err, http.StatusBadRequest, http.StatusNotFound, http.StatusConflict,
@@ -90,7 +102,7 @@ func (c *Client) do(ctx context.Context, method, path string, body, into any) (e
 	for i := range c.URLs {
 		at := (first + i) % len(c.URLs)
 		err = c.send(ctx, method, c.URLs[at]+path, data, into)
-		if e, ok := errors.AsType[*Error](err); err == nil || ok && e.Status < http.StatusInternalServerError {
+		if err == nil || isClientError(err) {
 			c.preferred.Store(int32(at))
 			break
 		}

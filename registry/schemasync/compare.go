@@ -82,7 +82,8 @@ func compare(source, target *Snapshot, origin string) []Difference {
 	}
 	for _, v := range target.versions {
 		if !c.removed[v.key()] {
-			c.ids[v.idKey()], c.kept[v.Subject] = v, true
+			c.ids[v.idKey()] = v
+			c.kept[v.Subject] = true
 		}
 	}
 	c.compareSource()
@@ -100,7 +101,8 @@ func (c *comparison) add(v *Version, kind Kind, change *Change, format string, a
 		change.Subject, change.Origin = v.Subject, c.origin
 	}
 	absent := c.target.versions[v.key()] == nil || c.removed[v.key()]
-	missing := kind == Conflict || absent && change != nil && change.Put != nil
+	puts := change != nil && change.Put != nil
+	missing := kind == Conflict || (absent && puts)
 	c.found = append(c.found, Difference{
 		Subject: v.Subject, Kind: kind, Change: change, missing: missing, extra: kind == Extra,
 		Text: fmt.Sprintf("version %d of subject %q: ", v.Version, v.Subject) + fmt.Sprintf(format, args...),
@@ -116,9 +118,11 @@ func (c *comparison) sameSchema(a, b *Version) bool {
 		}
 		return all
 	}
-	return a.Type == b.Type && bytes.Equal(a.Metadata, b.Metadata) && bytes.Equal(a.RuleSet, b.RuleSet) &&
-		maps.Equal(references(a), references(b)) &&
-		(a.Schema == b.Schema || c.source.normalized(a) == c.target.normalized(b))
+	sameAnnotations := a.Type == b.Type && bytes.Equal(a.Metadata, b.Metadata) && bytes.Equal(a.RuleSet, b.RuleSet)
+	if !sameAnnotations || !maps.Equal(references(a), references(b)) {
+		return false
+	}
+	return a.Schema == b.Schema || c.source.normalized(a) == c.target.normalized(b)
 }
 
 // compareTarget finds the versions that the source lacks or has replaced, referrers first.
@@ -176,7 +180,9 @@ func (c *comparison) compareSource() {
 		case c.origin != "" && copied.Origin != c.origin:
 			c.add(v, adoption, &Change{Put: v}, "its origin is not recorded")
 		}
-		if !c.target.writable && v.Deleted && (copied == nil || !copied.Deleted) {
+		// Confluent's API imports only live versions. They are deleted last, and referrers first.
+		liveAtTarget := copied == nil || !copied.Deleted
+		if !c.target.writable && v.Deleted && liveAtTarget {
 			deleted = append(deleted, v)
 		}
 	}

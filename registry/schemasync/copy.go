@@ -81,7 +81,8 @@ func (c *Copy) Run(ctx context.Context) (*Result, error) {
 // confirm asks the source again before something is removed only because it was not listed. Lists omit the subjects
 // that a user may not see.
 func (c *Copy) confirm(ctx context.Context, change *Change) (bool, error) {
-	removes := change.Remove > 0 || change.Settings != nil && len(change.Settings) == 0
+	clearsSettings := change.Settings != nil && len(change.Settings) == 0
+	removes := change.Remove > 0 || clearsSettings
 	if !removes || c.Source.subjects[change.Subject] || IsRegistryScope(change.Subject) {
 		return true, nil
 	}

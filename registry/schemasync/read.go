@@ -66,10 +66,9 @@ func isForbidden(err error) bool { return hasStatus(err, http.StatusForbidden) }
 func (c *Client) readEntries(ctx context.Context, previous *Snapshot) (*Snapshot, error) {
 	var entries []Entry
 	err := c.get(ctx, "/sync?state="+url.QueryEscape(previous.state), &entries)
-	rejection, rejected := errors.AsType[*Error](err)
+	otherContent := errors.Is(err, errUnexpected) && !errors.Is(err, io.ErrUnexpectedEOF) // not merely cut off
 	switch {
-	case rejected && rejection.Status < http.StatusInternalServerError, hasStatus(err, http.StatusNotImplemented),
-		errors.Is(err, errUnexpected) && !errors.Is(err, io.ErrUnexpectedEOF):
+	case isClientError(err), hasStatus(err, http.StatusNotImplemented), otherContent:
 		return nil, nil
 	case err != nil || len(entries) == 0 || entries[0].State == "":
 		return nil, err
@@ -261,11 +260,13 @@ func (r *reader) readSettings(ctx context.Context, scope string) error {
 	var ignored []string
 	for _, resource := range []string{"/config", "/mode"} {
 		err := r.get(ctx, scoped(resource, scope)+query, &members)
+		exists := scope == "" || r.result.subjects[scope]
+		unavailable := isRejection(err) || isForbidden(err) || hasStatus(err, http.StatusMethodNotAllowed)
 		switch {
-		case isForbidden(err) && (scope == "" || r.result.subjects[scope]):
+		case isForbidden(err) && exists:
 			ignored = append(ignored, fmt.Sprintf("%s of %s, which the user may not read", resource[1:],
 				describeScope(scope)))
-		case err != nil && !isRejection(err) && !isForbidden(err) && !hasStatus(err, http.StatusMethodNotAllowed):
+		case err != nil && !unavailable:
 			return err
 		}
 	}
