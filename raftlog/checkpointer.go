@@ -182,7 +182,8 @@ func confOf(s *checkpoint.Snapshot) (*raftpb.ConfState, error) {
 // CheckpointForSalvage writes a checkpoint if this replica is the only one, or has unrepaired corruption. A salvage
 // can rebuild any entry that a checkpoint covers, so a node calls this at shutdown.
 func (l *Log) CheckpointForSalvage() error {
-	if !l.loneVoter() && !l.Corrupt() || l.Failed() != nil || l.ckpt().Newest().Index >= l.applied.Load() {
+	mayNeedSalvage := l.loneVoter() || l.Corrupt()
+	if !mayNeedSalvage || l.Failed() != nil || l.ckpt().Newest().Index >= l.applied.Load() {
 		return nil
 	}
 	return l.Checkpoint()

@@ -71,7 +71,8 @@ func (k *CopyChecker) RepairSegment(c *layout.Copy, name string, donors []*Donor
 		for _, d := range donors {
 			f, err := d.entry(k.meta.UID, h.Index)
 			// If the header is lost, the entry is identified only if the term cannot have changed in between.
-			if err == nil && (f.Term != h.Term || h.Payload != nil && f.Check != h.Check) {
+			otherPayload := h.Payload != nil && f.Check != h.Check
+			if err == nil && (f.Term != h.Term || otherPayload) {
 				err = fmt.Errorf("donor replica has the entry with term %d", f.Term)
 			}
 			failed = err

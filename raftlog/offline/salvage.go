@@ -102,7 +102,8 @@ func Salvage(cfg SalvageConfig) (notes []string, err error) {
 	if err == nil {
 		err = s.check()
 	}
-	if err != nil && s.replicated && !cfg.Diverge && !errors.Is(err, ErrReplicated) {
+	needsPeers := s.replicated && !cfg.Diverge
+	if err != nil && needsPeers && !errors.Is(err, ErrReplicated) {
 		err = fmt.Errorf("%w: %w", ErrReplicated, err)
 	}
 	return s.notes, err
@@ -134,7 +135,8 @@ func (s *salvage) chooseCheckpoint() (*checkpoint.Inventory, error) {
 		}
 		salvaged, err := segment.Salvaged(s.FS, s.sub(layout.LogPrefix))
 		complete := len(segments) > 0 && strings.HasPrefix(segments[0], fmt.Sprintf("%020d-", layout.Genesis+1))
-		if err != nil || salvaged || !complete || s.replicated {
+		replayable := complete && !salvaged && !s.replicated
+		if err != nil || !replayable {
 			return nil, errors.Join(none, err)
 		}
 		s.restarted = true
@@ -183,8 +185,11 @@ func (s *salvage) salvageFiles(inventory *checkpoint.Inventory) error {
 	}
 	var files VerifyReport
 	files.Identity = s.id
-	if err := files.verifyFiles(s.FS, s.Dir); err != nil || len(s.FS.Changes()) == 0 && len(files.Problems) == 0 {
+	if err := files.verifyFiles(s.FS, s.Dir); err != nil {
 		return err
+	}
+	if len(s.FS.Changes()) == 0 && len(files.Problems) == 0 {
+		return nil
 	}
 	if err := s.replay(); err != nil || s.Machine == nil {
 		return err

@@ -30,6 +30,12 @@ type Loss struct {
 	Truncated bool
 }
 
+// continues reports whether l directly follows another loss of the same kind.
+func (l Loss) continues(before Loss) bool {
+	adjacent := l.Queue == before.Queue && l.From == before.To
+	return adjacent && l.Compacted == before.Compacted && !l.Truncated
+}
+
 // SalvageReport describes the repair that Salvage has staged.
 type SalvageReport struct {
 	Lost  []Loss // by queue and offset
@@ -142,7 +148,7 @@ func (s *salvager) Entry(e *raftlog.Entry) error {
 	}
 	for b := range state.Batches(e) {
 		q := s.state.Queues.Get(b.Queue)
-		if q == nil || uint64(b.At) < q.Opened || b.QueueID != 0 && b.QueueID != q.ID {
+		if q == nil || !belongsTo(b, q) {
 			continue
 		}
 		t := s.tallyOf(q.ID)
@@ -161,17 +167,26 @@ func (s *salvager) Entry(e *raftlog.Entry) error {
 			if s.removed[stored] {
 				t.lost = append(t.lost, compacted.Range{From: t.records, To: t.records + int64(b.Count)})
 			}
-			t.records, t.packed = t.records+int64(b.Count), t.packed || e.Commands[0].Packed
+			t.records += int64(b.Count)
+			t.packed = t.packed || e.Commands[0].Packed
 		}
 	}
 	return nil
+}
+
+// belongsTo reports whether a batch was written to a queue, and not to an earlier queue with the same key.
+func belongsTo(b *state.Batch, q *state.Queue) bool {
+	sameID := b.QueueID == 0 || b.QueueID == q.ID
+	return sameID && uint64(b.At) >= q.Opened
 }
 
 // checkApplied verifies that a replaced entry does not change the outcome of later batches, whose offsets would shift:
 // a lost command may have opened their queue or begun their transaction, and a placeholder may have a wrong sequence.
 // Closed segments are compared with their sidecar. In the last segment, any rejection counts as such a change.
 func (s *salvager) checkApplied(e *raftlog.Entry, results []any) error {
-	s.changed = s.changed || s.firstRebuilt > 0 && uint64(e.Index) >= s.firstRebuilt
+	if s.firstRebuilt > 0 && uint64(e.Index) >= s.firstRebuilt {
+		s.changed = true
+	}
 	for b := range state.Batches(e) {
 		s.changed = s.changed || s.removed[b.At]
 		if !s.changed {
@@ -294,8 +309,8 @@ func (s *salvager) losses() (joined []Loss) {
 	all = slices.DeleteFunc(all, func(l Loss) bool { return l.From >= l.To })
 	for at, h := range s.hidden {
 		_, prepared := s.state.Prepared.Get(at)
-		if prepared || h.due != state.PreparedDue &&
-			s.state.Scheduled.Waits(state.HiddenKey{Due: h.due, At: uint64(at)}) {
+		scheduled := h.due != state.PreparedDue && s.state.Scheduled.Waits(state.HiddenKey{Due: h.due, At: uint64(at)})
+		if prepared || scheduled {
 			all = append(all, h.Loss)
 		}
 	}
@@ -305,10 +320,9 @@ func (s *salvager) losses() (joined []Loss) {
 	})
 	for _, l := range all {
 		l.Records += int64(l.To - l.From)
-		n := len(joined) - 1
-		if n >= 0 && joined[n].Queue == l.Queue && joined[n].To == l.From && joined[n].Compacted == l.Compacted &&
-			!l.Truncated {
-			joined[n].To, joined[n].Records = l.To, joined[n].Records+l.Records
+		if n := len(joined) - 1; n >= 0 && l.continues(joined[n]) {
+			joined[n].To = l.To
+			joined[n].Records += l.Records
 		} else {
 			joined = append(joined, l)
 		}

@@ -63,7 +63,10 @@ func (s *salvager) loadRows(sequence uint64) *segmentRows {
 	}
 	in := index.Inspector{
 		Header: func(h index.Header) { g.first, g.last = h.First, h.Last },
-		Entry:  func(run index.Run, e index.Entry) { r := at(e.At()); r.Entry, r.queue = e, run.Queue },
+		Entry: func(run index.Run, e index.Entry) {
+			r := at(e.At())
+			r.Entry, r.queue = e, run.Queue
+		},
 		Moment: func(m index.Moment) { g.moments = append(g.moments, m) },
 		Ref:    func(ref index.Ref) { at(ref.At).ref = &ref },
 		Ending: func(e index.Ending) { at(e.At).ending = &e },
@@ -135,17 +138,19 @@ func (s *salvager) RebuildPack(p *logoffline.CorruptPack) (entries []logoffline.
 	// find returns the corrupt command that a row belongs to.
 	find := func(r *row) int {
 		return slices.IndexFunc(p.Corrupt, func(c logoffline.CorruptCommand) bool {
-			return uint64(c.Index) == r.Index &&
-				(r.Refers || c.Offset <= r.Offset && r.end() <= c.Offset+uint32(len(c.Bytes)))
+			contains := c.Offset <= r.Offset && r.end() <= c.Offset+uint32(len(c.Bytes))
+			return uint64(c.Index) == r.Index && (r.Refers || contains)
 		})
 	}
 	for _, entry := range slices.Sorted(maps.Keys(g.entries)) {
 		// A sidecar may be older than its pack, and have rows of batches that were not kept.
 		rows := slices.DeleteFunc(slices.Clone(g.entries[entry]), func(r row) bool {
-			if intact[r.At()] || r.Refers && !s.kept(&r) {
+			obsoleteReference := r.Refers && !s.kept(&r)
+			if intact[r.At()] || obsoleteReference {
 				return true
 			}
-			return find(&r) < 0 && !(p.Incomplete && s.kept(&r))
+			mayBeMissing := p.Incomplete && s.kept(&r)
+			return find(&r) < 0 && !mayBeMissing
 		})
 		if len(rows) == 0 {
 			continue
@@ -267,8 +272,10 @@ func (s *salvager) storage(rows []row, time int64, stored func(*row) []byte) fun
 				a.Batch.SetProducerID(state.UnknownProducer)
 			}
 		}
-		appends[i], ending = a, cmp.Or(ending, r.ending)
-		hidden, oneQueue = hidden || r.hidden != nil, oneQueue && r.queue == rows[0].queue
+		appends[i] = a
+		ending = cmp.Or(ending, r.ending)
+		hidden = hidden || r.hidden != nil
+		oneQueue = oneQueue && r.queue == rows[0].queue
 	}
 	switch first := rows[0]; {
 	case first.Mirrored:
@@ -347,8 +354,8 @@ func (s *salvager) Sections(e *raftlog.Entry) (sections []logoffline.Section) {
 		sections = append(sections, logoffline.Section{
 			Location: raftlog.Location{Offset: b.Location.Offset + b.Location.Length - length, Length: length},
 			CRC:      batch.CRC(),
-			Intact: err == nil && state.Corruption(batch,
-				b.Count) == "", Header: message.BatchHeaderBytes - message.CRCFrom,
+			Intact:   err == nil && state.Corruption(batch, b.Count) == "",
+			Header:   message.BatchHeaderBytes - message.CRCFrom,
 		})
 	}
 	return sections

@@ -138,7 +138,9 @@ func (v *indexVerifier) begin(sequence uint64) {
 	err := index.Inspect(v.fs, v.dir, v.uid, n, index.Inspector{
 		Run: func(r index.Run, _ uint16) {
 			_, live := v.keys[r.Queue] // a rebuilt sidecar omits deleted queues, which leaves gaps in them
-			if last, ok := v.ends[r.Queue]; ok && live && (r.Base != last.End || r.Before != last.Before+last.Bytes) {
+			last, seen := v.ends[r.Queue]
+			contiguous := r.Base == last.End && r.Before == last.Before+last.Bytes
+			if seen && live && !contiguous {
 				v.problem(fmt.Errorf("%s: queue %d continues at offset %d and byte %d, but ended at %d and %d: %w",
 					n.File(v.dir),
 					r.Queue, r.Base, r.Before, last.End, last.Before+last.Bytes, raftlog.ErrCorrupt))
@@ -233,11 +235,13 @@ func (v *indexVerifier) compare(e *indexed, f *storedEntry, b *state.Batch) {
 		want.Mirrored = true
 		want.Empty = copied.Empty
 	}
-	if cmd.LogAppendTime && e.MaxTime >= f.time || e.Rough {
+	stampedByLog := cmd.LogAppendTime && e.MaxTime >= f.time
+	if stampedByLog || e.Rough {
 		want.MaxTime = e.MaxTime // apply does not let the log time go back when a new leader's clock lags
 	}
 	key, live := v.keys[e.queue]
-	if e.Entry != want || live && key != cmd.Queue {
+	otherQueue := live && key != cmd.Queue
+	if e.Entry != want || otherQueue {
 		v.problem(&state.CorruptError{
 			File: f.file, Position: int64(b.Location.Offset),
 			Reason: fmt.Sprintf("the index has %+v of queue %d for a batch of queue %s with %+v", e.Entry, e.queue,
