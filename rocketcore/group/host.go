@@ -11,6 +11,7 @@ import (
 
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/notify"
+	"github.com/duolog/duolog/rocketcore/internal/reload"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -46,7 +47,7 @@ type Host struct {
 	ctx      context.Context
 	stop     context.CancelFunc
 	tasks    sync.WaitGroup
-	reload   notify.Signal // retry a failed load now
+	reload   *reload.Loop
 	rearm    notify.Signal // the next deadline may have changed
 	queued   notify.Signal // there are items to store
 
@@ -78,9 +79,6 @@ type leadership struct {
 	claims  claims
 }
 
-// reloadInterval is the retry interval for loading groups. A request triggers an immediate retry.
-const reloadInterval = time.Second
-
 // Open starts a Host. It loads the groups as soon as this node leads the shard.
 func Open(cfg Config) (*Host, error) {
 	cfg.Options = cfg.Options.WithDefaults()
@@ -95,8 +93,9 @@ func Open(cfg Config) (*Host, error) {
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	h := &Host{
-		cfg: cfg, opts: cfg.Options, log: cfg.Logger, counters: newCounters(cfg.Metrics), reload: notify.NewSignal(),
-		rearm: notify.NewSignal(), queued: notify.NewSignal(),
+		cfg: cfg, opts: cfg.Options, log: cfg.Logger, counters: newCounters(cfg.Metrics),
+		reload: reload.New(func(err error) { cfg.Logger.Warn("cannot load groups", "err", err) }),
+		rearm:  notify.NewSignal(), queued: notify.NewSignal(),
 	}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	h.tasks.Go(func() { cfg.Storage.Lead(h.ctx, h.coordinate) })
@@ -139,21 +138,10 @@ const minTimerWait = time.Nanosecond
 // the groups whenever the machine is discarded.
 func (h *Host) coordinate(ctx context.Context, term uint64) {
 	clients := gather(ctx, h.cfg.Nodes, h.cfg.Now, h.tasks.Go)
-	for ctx.Err() == nil {
+	h.reload.Run(ctx, func() (serve func(), err error) {
 		l, err := h.load(ctx, term, clients)
-		if err == nil {
-			h.fire(ctx, l)
-			continue
-		}
-		if ctx.Err() == nil {
-			h.log.Warn("cannot load groups", "err", err)
-		}
-		select {
-		case <-ctx.Done():
-		case <-h.reload:
-		case <-time.After(reloadInterval):
-		}
-	}
+		return func() { h.fire(ctx, l) }, err
+	})
 }
 
 // fire runs a machine's timers until the machine is discarded or ctx is done.
@@ -202,12 +190,9 @@ func (h *Host) tick() {
 	h.decide(func(l *leadership) Effects { return l.machine.Tick(h.cfg.Now()) })
 }
 
-// loadTimeout limits the wait for entries committed in earlier terms.
-const loadTimeout = 10 * time.Second
-
 // load builds a machine from the stored records.
 func (h *Host) load(ctx context.Context, term uint64, clients *clientCollector) (*leadership, error) {
-	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, reload.Timeout)
 	defer cancel()
 	if err := h.cfg.Storage.Barrier(ctx); err != nil {
 		return nil, err
@@ -291,7 +276,7 @@ func (h *Host) finish(l *leadership, cause error) {
 
 // absent returns the reason why there is no machine: this node is not the leader, or is still loading.
 func (h *Host) absent() error {
-	h.reload.Notify()
+	h.reload.Retry()
 	if _, leads := h.cfg.Storage.Leadership(); leads && h.ctx.Err() == nil {
 		return ErrLoading
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/internal/worktime"
+	"github.com/duolog/duolog/rocketcore/internal/reload"
 )
 
 // Config configures a Host.
@@ -42,7 +43,7 @@ type Host struct {
 	ctx      context.Context
 	stop     context.CancelFunc
 	tasks    sync.WaitGroup
-	reload   notify.Signal // retry a failed load now
+	reload   *reload.Loop
 
 	mu      sync.Mutex // guards the fields below; never held while waiting
 	opts    Options
@@ -69,9 +70,6 @@ type inflightWrites struct {
 	PendingWrite
 }
 
-// reloadInterval is the retry interval for loading transactions. A request triggers an immediate retry.
-const reloadInterval = time.Second
-
 // Open starts a Host. It loads the transactions as soon as this node leads the shard.
 func Open(cfg Config) (*Host, error) {
 	cfg.Options = cfg.Options.WithDefaults()
@@ -83,7 +81,8 @@ func Open(cfg Config) (*Host, error) {
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	h := &Host{
-		cfg: cfg, opts: cfg.Options, log: cfg.Logger, counters: newCounters(cfg.Metrics), reload: notify.NewSignal(),
+		cfg: cfg, opts: cfg.Options, log: cfg.Logger, counters: newCounters(cfg.Metrics),
+		reload: reload.New(func(err error) { cfg.Logger.Warn("cannot load transactions", "err", err) }),
 	}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	h.tasks.Go(func() { cfg.Storage.Lead(h.ctx, h.coordinate) })
@@ -109,30 +108,16 @@ func (h *Host) Configure(o Options) {
 // coordinate runs the transactions until ctx is done, which happens when this node loses the shard's leadership. It
 // reloads the machine whenever that is discarded.
 func (h *Host) coordinate(ctx context.Context, term uint64) {
-	for ctx.Err() == nil {
+	h.reload.Run(ctx, func() (serve func(), err error) {
 		l, ends, err := h.load(ctx, term)
-		if err == nil {
-			h.lead(l, ends)
-			continue
-		}
-		if ctx.Err() == nil {
-			h.log.Warn("cannot load transactions", "err", err)
-		}
-		select {
-		case <-ctx.Done():
-		case <-h.reload:
-		case <-time.After(reloadInterval):
-		}
-	}
+		return func() { h.lead(l, ends) }, err
+	})
 }
-
-// loadTimeout limits the wait for entries committed in earlier terms.
-const loadTimeout = 10 * time.Second
 
 // load builds a machine from the stored records. It also returns the decisions whose markers may not have been written
 // yet.
 func (h *Host) load(ctx context.Context, term uint64) (*leadership, []End, error) {
-	waiting, cancel := context.WithTimeout(ctx, loadTimeout)
+	waiting, cancel := context.WithTimeout(ctx, reload.Timeout)
 	defer cancel()
 	if err := h.cfg.Storage.Barrier(waiting); err != nil {
 		return nil, nil, err
@@ -235,7 +220,7 @@ func (h *Host) watch(l *leadership) {
 
 // absent returns the reason why there is no machine: this node is not the leader, or is still loading.
 func (h *Host) absent() error {
-	h.reload.Notify()
+	h.reload.Retry()
 	if _, leads := h.cfg.Storage.Leadership(); leads && h.ctx.Err() == nil {
 		return ErrLoading
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/internal/testing/bubble"
+	"github.com/duolog/duolog/rocketcore/internal/reload"
 )
 
 // fakeShard is an in-memory shard with queues that receive markers. Writes are sequential and take one millisecond of
@@ -272,7 +273,7 @@ func TestHostFails(t *testing.T) {
 			ErrUnavailable) {
 			t.Errorf("%v", err)
 		}
-		time.Sleep(2 * reloadInterval)
+		time.Sleep(2 * reload.Interval)
 		if d, err := h.Describe("tx"); err != nil || d.State != Ongoing || len(s.sent) > 0 {
 			t.Errorf("%+v, %v, sent %v", d, err, s.sent)
 		}
