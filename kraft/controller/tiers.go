@@ -67,19 +67,19 @@ var tierConfigs = []ConfigDef{
 		Doc: "Whether records are uploaded to the cluster's object store. retention.ms and retention.bytes then " +
 			"apply to both tiers together. Compacted topics cannot be tiered.",
 	},
-	withSynonym("log.local.retention.ms", noEffectConfig(image.LocalRetentionMs, TypeLong, "-2", intAtLeast(64, -2),
+	withSynonym("log.local.retention.ms", gatedConfig(image.LocalRetentionMs, TypeLong, "-2", intAtLeast(64, -2),
 		noRemote, "How many milliseconds uploaded records stay on local disks. -2 means retention.ms."+tiersOnly)),
-	withSynonym("log.local.retention.bytes", noEffectConfig(image.LocalRetentionBytes, TypeLong, "-2",
+	withSynonym("log.local.retention.bytes", gatedConfig(image.LocalRetentionBytes, TypeLong, "-2",
 		intAtLeast(64, -2), noRemote,
 		"How many bytes of a partition stay on local disks once they are uploaded. -2 means retention.bytes."+
 			tiersOnly)),
-	noEffectConfig(image.RemoteCopyDisable, TypeBoolean, "false", checkBool, noRemote,
+	gatedConfig(image.RemoteCopyDisable, TypeBoolean, "false", checkBool, noRemote,
 		"Whether uploads are stopped. Remote data stays readable, and new records stay on local disks."+tiersOnly),
-	noEffectConfig(image.RemoteDeleteOnDisable, TypeBoolean, "false", checkBool, noRemote,
+	gatedConfig(image.RemoteDeleteOnDisable, TypeBoolean, "false", checkBool, noRemote,
 		"Must be true to disable "+image.RemoteStorage+", which deletes the topic's remote data."),
-	noEffectConfig(image.RemoteCopyLagMs, TypeLong, "0", intAtLeast(64, -1), noRemote,
+	gatedConfig(image.RemoteCopyLagMs, TypeLong, "0", intAtLeast(64, -1), noRemote,
 		"The minimum age in milliseconds at which records are uploaded. -1 means the local retention time."+tiersOnly),
-	noEffectConfig(image.RemoteCopyLagBytes, TypeLong, "-1", intAtLeast(64, -1), noRemote,
+	gatedConfig(image.RemoteCopyLagBytes, TypeLong, "-1", intAtLeast(64, -1), noRemote,
 		"Records that are followed by this many bytes are uploaded regardless of "+image.RemoteCopyLagMs+
 			". -1 means the local retention size."+tiersOnly),
 }

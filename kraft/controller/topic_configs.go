@@ -186,9 +186,9 @@ var topicConfigs = newConfigTable(append([]ConfigDef{
 		Doc: "A partition of a compacted topic is compacted, regardless of its dirty ratio, when it has an " +
 			"uncompacted record this many milliseconds old.",
 	},
-	noEffectConfig("flush.messages", TypeLong, "9223372036854775807", intAtLeast(64, 1), noFlush,
+	gatedConfig("flush.messages", TypeLong, "9223372036854775807", intAtLeast(64, 1), noFlush,
 		"The number of messages after which the log is flushed."+flushed),
-	noEffectConfig("flush.ms", TypeLong, "9223372036854775807", intAtLeast(64, 0), noFlush,
+	gatedConfig("flush.ms", TypeLong, "9223372036854775807", intAtLeast(64, 0), noFlush,
 		"The time in milliseconds after which the log is flushed."+flushed),
 	{
 		Name: TakesDeadLetters, Type: TypeBoolean, Default: "false",
@@ -253,9 +253,9 @@ func (c *configCheck) compactionLags(before, configs map[string]string) error {
 		fmt.Sprintf("cannot exceed %s, which is %s", image.MaxCompactionLagMs, longest))
 }
 
-// noEffectConfig is a Kafka config that has no effect and breaks no guarantee. Below configsLevel only its default is
-// accepted, for the reason why.
-func noEffectConfig(
+// gatedConfig is a Kafka config that accepts any valid value from configsLevel on. Below that level it accepts only its
+// default, and rejects other values with reason.
+func gatedConfig(
 	name string, kind ConfigType, value string, check func(string, *configCheck) string, reason, doc string,
 ) ConfigDef {
 	return ConfigDef{
