@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/duolog/duolog/internal/fields"
+	"github.com/duolog/duolog/rocketcore/records"
 )
 
 // ChangeSlots is a step of a move of coordinator slots; see docs/decisions/coordinator-slots.md. It can be repeated.
@@ -114,8 +115,8 @@ func (c *ChangeSlots) selection() *Slots {
 // dropSlots deletes the state that others does not hold. It records no changes: the groups still exist elsewhere, and
 // readers of __consumer_offsets would take tombstones for their deletion.
 func (s *applyContext) dropSlots(others *Slots) {
-	records := slices.DeleteFunc(slices.Collect(s.Records.keys()), others.HoldsRecord)
-	for _, key := range records {
+	keys := slices.DeleteFunc(slices.Collect(s.Records.inScope(records.Slot)), others.HoldsRecord)
+	for _, key := range keys {
 		s.Records.remove(key)
 		s.Numbers.remove(key)
 	}
@@ -125,7 +126,7 @@ func (s *applyContext) dropSlots(others *Slots) {
 			s.Offsets.delete(OffsetKey{group, q})
 		}
 	}
-	s.mix(uint64(len(records)), uint64(len(groups)))
+	s.mix(uint64(len(keys)), uint64(len(groups)))
 }
 
 // exportedAtOnce is the number of rows scanned per lock acquisition.
