@@ -152,6 +152,7 @@ func (t *target) hiddenState() string {
 	}
 	for shard := range img.Shards() {
 		store := t.leaderStore(shard.ID)
+		t.checkRecordsDeclared(store)
 		for _, h := range store.HalfMessages().List(0, 1000) {
 			if hidden[h.Key.Topic] {
 				note("half message", h.Position)
@@ -195,4 +196,14 @@ func (t *target) hiddenState() string {
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "")
+}
+
+// checkRecordsDeclared fails for a coordinator record of no kind. It runs in this suite, which sends every request.
+func (t *target) checkRecordsDeclared(store *rocketcore.Store) {
+	must.OK(t.t, store.Records().Each("", func(key string, _ []byte) error {
+		if records.KindOf(key) == records.Undeclared {
+			return fmt.Errorf("the prefix of record %q is not declared in rocketcore/records", key)
+		}
+		return nil
+	}))
 }

@@ -110,6 +110,7 @@ func TestKeysMatchFullScan(t *testing.T) {
 // groupsAndSessions returns a table with ten groups and a number of MQTT sessions.
 func groupsAndSessions(sessions int) *Records {
 	table := newRecords()
+	table.rowIDs = make(map[string]uint32, sessions) // growing it would take most of the time
 	for i := range 10 {
 		table.put(records.KafkaGroup+strconv.Itoa(i), []byte{1})
 	}
