@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/wire"
@@ -83,7 +84,7 @@ func (a *API) NodeID() int32 { return a.b.NodeID() }
 func (a *API) Version() string { return a.b.opts.Version }
 
 // Addresses are the node's listeners.
-func (a *API) Addresses() []Address { return a.b.Addresses() }
+func (a *API) Addresses() []listeners.Address { return a.b.Addresses() }
 
 // OffersMechanism reports whether the clients of a listener can authenticate with a SASL mechanism.
 func (a *API) OffersMechanism(listener, mechanism string) bool {
@@ -118,12 +119,12 @@ func (a *API) authorizeCluster(c route.Caller, o image.Operation) error {
 
 // ConsoleURL returns the URL of the web console, or "" if the node does not serve it.
 func (b *Broker) ConsoleURL() string {
-	d := b.listener(config.HTTP)
+	d := b.listeners.First(config.HTTP)
 	access := b.now().HTTP.APIAccess
 	if d == nil || b.api == nil || !b.isBroker() || access == config.AccessOff {
 		return ""
 	}
-	l, port := d.Listener, d.port()
+	l, port := d.Listener, d.BoundPort()
 	if l.AdvertisedHost != "" && access != config.AccessLocal {
 		l.Host, port = b.now().Advertised(l, port)
 	}

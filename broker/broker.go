@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/broker/health"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/loglimit"
@@ -23,7 +24,6 @@ import (
 	"github.com/duolog/duolog/kraft/authorizer"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/quota"
-	"github.com/duolog/duolog/protocol/peer"
 	"github.com/duolog/duolog/raftlog/integrity"
 	"github.com/duolog/duolog/service/rpc"
 )
@@ -48,15 +48,12 @@ type Broker struct {
 	// held while an HTTP password is verified, so that brute-force attempts use at most one CPU
 	hashing sync.Mutex
 
-	connections *connectionLimits
-
-	listeners []*boundListener
+	listeners *listeners.Set
 	http      *httpServer
 	web       func(*API) http.Handler
 	api       *API // nil without web
 	meta      *kraft.Node
-	tls       *peer.TLS // for connections between nodes; nil: plaintext
-	peers     *peers    // nil without a controller listener
+	peers     *peers // nil without a controller listener
 	calls     *rpc.Registry
 	shards    *shards
 	remote    *remote
@@ -66,14 +63,6 @@ type Broker struct {
 
 	metadata current[kraft.Node] // meta, for peer requests, which can arrive before it is open
 	serving  current[fronts]     // fronts, for the same reason
-
-	mu                sync.Mutex // guards the following three fields
-	shardListeners    []*boundListener
-	releasedPorts     map[int]bool // shard ports for old clients that must not be bound again
-	portsUnregistered bool         // some ports are not registered in the metadata yet
-	accepting         bool
-
-	shardPorts current[map[string]image.ShardID] // by RocketMQ listener name
 
 	ctx     context.Context // cancelled when Close stops the background goroutines
 	stop    context.CancelFunc
@@ -129,7 +118,11 @@ func openOnce(ctx context.Context, o config.Options, web func(*API) http.Handler
 	b.integrity = newIntegrity(&b.opts, b.metrics)
 	b.scrubber = newScrubber(b)
 	b.settings = newSettings(b)
-	b.connections = newConnectionLimits(b)
+	b.listeners = listeners.New(listeners.Config{
+		Options: &b.opts, Current: b.now, Metadata: b.metadata.Load, Metrics: b.metrics, Quotas: &b.quotas,
+		CheckUser: b.checkUser, LocalShards: func() []image.ShardID { return b.shards.IDs() },
+		Run: b.run, Fail: b.fail,
+	})
 	b.authorizer = newAuthorizer(b)
 	b.quotas.Waits = b.metrics.Counters("duolog_quota_waits_total", "Throttled requests and connections, by quota.",
 		"quota")
@@ -165,16 +158,10 @@ func (b *Broker) open(ctx context.Context) error {
 	if err := b.dirs.Lock(); err != nil {
 		return err
 	}
+	if err := b.listeners.Bind(); err != nil {
+		return err
+	}
 	var err error
-	if b.tls, err = secureNodes(&b.opts); err != nil {
-		return err
-	}
-	if err := b.bindListeners(); err != nil {
-		return err
-	}
-	b.loadSelfSigned()
-	b.warnIfOpen()
-	b.warnIfControllerOpen()
 	if b.web != nil {
 		if b.api, err = newAPI(b); err != nil {
 			return err
@@ -186,20 +173,12 @@ func (b *Broker) open(ctx context.Context) error {
 	defer context.AfterFunc(ctx, b.stopSpaceWaits)()
 	b.dirs.WatchDisks(b.spaceWaits, b.run)
 	b.dirs.RegisterMetrics(b.metrics)
-
-	if _, any := b.certificateExpiry(); any {
-		b.metrics.GaugeFunc("duolog_certificate_end_timestamp_seconds",
-			"Earliest expiry time of the certificates that this node presents to peers and clients.",
-			func() float64 {
-				ends, _ := b.certificateExpiry()
-				return float64(ends.Unix())
-			})
-	}
+	b.listeners.RegisterCertificateMetric()
 	b.peers = newPeers(b)
 	b.calls = newCalls(b)
 	b.backups = &backups.Server{Copies: newCopies(b), Options: &b.opts, Current: b.now}
 	if b.peers != nil {
-		b.peers.open(b.listener(config.Controller))
+		b.peers.open(b.listeners.TakeController())
 	}
 	if b.remote, err = openRemote(b); err != nil {
 		return err
@@ -210,7 +189,7 @@ func (b *Broker) open(ctx context.Context) error {
 		b.run(b.watchQuorum)
 		b.run(b.peers.announce)
 	}
-	b.run(b.connections.watch)
+	b.run(b.listeners.Limits().Watch)
 	b.health.SetPhase("opening the metadata log")
 	meta, err := kraft.Open(ctx, b.withUpgrades(b.withPlacement(b.quorum())))
 	if err != nil {
@@ -241,7 +220,7 @@ func (b *Broker) open(ctx context.Context) error {
 	if err := b.settings.apply(ctx); err != nil {
 		return err
 	}
-	if err := meta.Register(ctx, b.addresses(b.now())); err != nil {
+	if err := meta.Register(ctx, b.listeners.Advertised(b.now())); err != nil {
 		return err
 	}
 	if err := b.awaitShards(ctx); err != nil {
@@ -297,7 +276,7 @@ func (b *Broker) open(ctx context.Context) error {
 	}
 	if b.isBroker() {
 		b.stats.Attach(b.fronts.service, b.fronts.kafka, b.fronts.clients)
-		b.openListeners()
+		b.listeners.Accept(b.handlerFor)
 	}
 	if b.api != nil {
 		b.api.open()
@@ -341,7 +320,7 @@ func (b *Broker) quorum() kraft.Config {
 	dataDir := b.dirs.Data()
 	c.Options.Log.Activity, c.Options.Log.Unfit = &dataDir.Activity, b.avoidsElections(dataDir)
 	if b.peers != nil {
-		c.Network, c.Address = b.peers, b.peerAddress()
+		c.Network, c.Address = b.peers, b.listeners.PeerAddress()
 	}
 	for _, v := range b.opts.Cluster.Voters {
 		c.Voters = append(c.Voters, image.NodeID(v.NodeID))
@@ -404,6 +383,12 @@ func (b *Broker) ClusterID() string { return b.meta.Image().ClusterID() }
 // LogDirs returns the data directory and the node's other log directories.
 func (b *Broker) LogDirs() []string { return b.opts.LogDirs() }
 
+// Addresses returns the listeners in configuration order.
+func (b *Broker) Addresses() []listeners.Address { return b.listeners.Addresses() }
+
+// VIPAddresses returns the addresses for RocketMQ Java clients up to 4.5.0, by listener name.
+func (b *Broker) VIPAddresses() map[string]listeners.Address { return b.listeners.VIPAddresses() }
+
 // Close stops the node: it stops advertising itself to clients, completes in-flight requests, closes the logs and
 // unlocks the data directory. It can be called after a failure and more than once.
 func (b *Broker) Close() error {
@@ -430,13 +415,13 @@ func (b *Broker) close() error {
 		b.api.close(ctx)
 	}
 	context.AfterFunc(ctx, b.stopSpaceWaits) // a connection may be blocked in an inline round of a log
-	b.closeListeners(ctx)
+	b.listeners.Close(ctx)
 	if b.fronts != nil {
 		b.fronts.close()
 	}
 	b.stop()
 	b.running.Wait()
-	b.closeShardSockets()
+	b.listeners.CloseShardPorts()
 	b.checkpointForSalvage()
 	if b.shards != nil {
 		errs = append(errs, b.shards.close())

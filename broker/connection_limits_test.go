@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/logtext"
 	"github.com/duolog/duolog/internal/testing/memnet"
@@ -78,7 +79,7 @@ func TestIdleConnectionsLeaveReserve(t *testing.T) {
 			leak(t, network, address, 200, &leaked)
 		}
 		bubble.Sleep(time.Second)
-		plan := b.connections.plan()
+		plan := b.listeners.Limits().Plan()
 		if got, want := int(leaked.Load()), plan.Clients+plan.HTTP+plan.Handshakes; got != want || got > 512*2/3 {
 			t.Errorf("%d connections are open with plan %+v", got, plan)
 		}
@@ -105,7 +106,7 @@ func TestIdleConnectionsLeaveReserve(t *testing.T) {
 
 		limit.Store(400)
 		bubble.Sleep(2 * time.Second)
-		if got, plan := b.connections.clients.Len(), b.connections.plan(); got > plan.Clients+trimTolerance {
+		if got, plan := b.listeners.Limits().Clients(), b.listeners.Limits().Plan(); got > plan.Clients+listeners.TrimTolerance {
 			t.Errorf("%d client connections remain with plan %+v", got, plan)
 		}
 	})
@@ -123,7 +124,7 @@ func TestStalledRequestsLeaveRoomForProbes(t *testing.T) {
 		b := open(t, o)
 
 		var stalled []net.Conn
-		for range b.connections.plan().HTTP + 8 {
+		for range b.listeners.Limits().Plan().HTTP + 8 {
 			conn, err := network.Dial(t.Context(), "127.0.0.1:8080")
 			must.OK(t, err)
 			t.Cleanup(func() { _ = conn.Close() }) // the node may have closed it
@@ -146,7 +147,7 @@ func TestStalledRequestsLeaveRoomForProbes(t *testing.T) {
 			_ = conn.Close() // the node may have closed it
 		}
 		bubble.Sleep(time.Second)
-		if n := b.connections.protected.Load(); n != 0 {
+		if n := b.listeners.Limits().Protected(); n != 0 {
 			t.Errorf("%d connections are still counted as protected", n)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/kafkacompat"
 	"github.com/duolog/duolog/mirror"
 	"github.com/duolog/duolog/mqttcompat"
@@ -47,7 +48,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &fronts{service: s, clients: clients.New(s, b.shardOf), registry: registry.New(s)}
+	f := &fronts{service: s, clients: clients.New(s, b.listeners.ShardOf), registry: registry.New(s)}
 	s.Coordinators.AfterMoveStep, s.Moves.AfterStep = b.opts.Faults.AfterMoveStep, b.opts.Faults.AfterMoveStep
 	s.Start()
 	f.mqtt = mqttcompat.New(s, b.mqttOptions())
@@ -57,7 +58,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 	})
 	rocket := rocketcompat.New(rocketcompat.Config{
 		Service: s, Clients: f.clients, Locks: s.Coordinators, Host: handler.Host{
-			Settings: b.settings, Backups: b.backups, Elections: node{b}, ReleasePort: b.GiveUpPort,
+			Settings: b.settings, Backups: b.backups, Elections: node{b}, ReleasePort: b.listeners.GiveUpPort,
 			Disk:   func() handler.DiskSpace { return b.dirs.Fullest().Disk.Space() },
 			Export: (&exporter{fs: b.opts.FS, dataDir: b.opts.DataDir}).write, MQTT: f.mqtt, Mirrors: mirrors,
 		},
@@ -78,7 +79,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 	f.grpc = grpcapi.NewServer(s, f.clients, grpcapi.Options{
 		MaxRequestBytes:  b.opts.Topics.MaxMessageBytes + config.MessageOverhead,
 		MaxInFlightBytes: b.opts.InFlightBytes(),
-		IdleTimeout:      infiniteIfNegative(b.opts.RocketMQ.Idle),
+		IdleTimeout:      listeners.IdleTimeout(b.opts.RocketMQ.Idle),
 		Logger:           b.log, Metrics: b.metrics,
 	})
 	b.serving.Store(f)
@@ -172,4 +173,22 @@ func (f *fronts) close() {
 	f.kafka.Close()
 	f.clients.Close()
 	f.service.Close()
+}
+
+// handlerFor returns the front that serves the connections of a client listener.
+func (b *Broker) handlerFor(l *config.Listener) wire.Handler {
+	switch l.Protocol {
+	case config.Kafka:
+		return b.kafkaOrTools
+	case config.GRPC:
+		return func(c *wire.Conn) error { return b.grpcOrRegistry(c, l) }
+	case config.Registry:
+		return func(c *wire.Conn) error { return b.serveRegistry(c, l) }
+	case config.MQTT:
+		if l.WebSocket {
+			return b.fronts.mqtt.ServeWebSocket
+		}
+		return b.fronts.mqtt.Serve
+	}
+	return b.fronts.remoting.Serve
 }

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/memnet"
 	"github.com/duolog/duolog/internal/testing/must"
@@ -60,7 +61,7 @@ func newSessionCluster(t *testing.T) *sessionCluster {
 
 func (c *sessionCluster) address(node int, p config.Protocol) string {
 	all := c.nodes[node].Addresses()
-	return all[slices.IndexFunc(all, func(a Address) bool { return a.Protocol == p })].Bound
+	return all[slices.IndexFunc(all, func(a listeners.Address) bool { return a.Protocol == p })].Bound
 }
 
 // remoting opens a connection to a node, and returns a function that sends requests as a user, or unsigned for "".

@@ -2,7 +2,7 @@ package broker
 
 import (
 	"context"
-	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/loglimit"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/wire"
@@ -85,28 +86,19 @@ func (b *Broker) serveHTTP() {
 	protocols.SetUnencryptedHTTP2(true) // so that gRPC clients can be sent an error
 	s := &httpServer{server: &http.Server{
 		Protocols: protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxHTTPStreams},
-		Handler:  wire.RejectGRPC(wire.GRPCAdvice(b.ports()), withWriteTimeout(mux)),
+		Handler:  wire.RejectGRPC(wire.GRPCAdvice(b.listeners.Ports()), withWriteTimeout(mux)),
 		ErrorLog: log.New(&httpErrorLog{log: b.log}, "", 0),
 		BaseContext: func(l net.Listener) context.Context {
 			return context.WithValue(context.Background(), listenerKey{}, l.(*httpListener).of)
 		},
 		ReadTimeout: httpTimeout, WriteTimeout: profileTimeout, IdleTimeout: httpIdleTimeout,
-		MaxHeaderBytes: maxHTTPHeaderBytes, ConnState: b.connections.trackHTTP,
+		MaxHeaderBytes: maxHTTPHeaderBytes, ConnState: b.listeners.Limits().TrackHTTP,
 	}}
-	for _, d := range b.listeners {
+	for _, d := range b.listeners.All() {
 		if d.Protocol != config.HTTP {
 			continue
 		}
-		bounded := &pooledListener{
-			Listener: d.socket, admit: b.connections.admitEvicting(b.connections.http, d.Name),
-			closed: make(chan struct{}),
-		}
-		accepting := &httpListener{Listener: bounded, of: d}
-		if d.tls != nil {
-			accepting.Listener = tls.NewListener(bounded, &tls.Config{GetConfigForClient: d.tls.config})
-		} else {
-			accepting.Listener = wire.RejectMQTT(bounded, d.Name, b.ports(), b.log)
-		}
+		accepting := &httpListener{Listener: b.listeners.TakeHTTP(d), of: d}
 		s.serving.Go(func() {
 			if err := s.server.Serve(accepting); !errors.Is(err, http.ErrServerClosed) {
 				b.log.Error("HTTP listener stopped", "listener", d.Name, "err", err)
@@ -119,7 +111,7 @@ func (b *Broker) serveHTTP() {
 // httpListener identifies the listener that accepted a request. The request's context holds it under listenerKey.
 type httpListener struct {
 	net.Listener
-	of *boundListener
+	of *listeners.Listener
 }
 
 type listenerKey struct{}
@@ -209,4 +201,9 @@ const servesClients = "clients"
 func (b *Broker) serveReadyz(w http.ResponseWriter, r *http.Request) {
 	status, text := b.health.Readiness(r.URL.Query().Has(servesClients))
 	writeText(w, status, text)
+}
+
+func (b *Broker) serveDirectory(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(b.listeners.Directory(listenerOf(r))) // a disconnected client needs no response
 }

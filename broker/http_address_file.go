@@ -19,14 +19,14 @@ const maxAddressBytes = 512
 
 // writeHTTPFile writes httpFile, or removes a stale one. A failure is not fatal.
 func (b *Broker) writeHTTPFile() {
-	d := b.listener(config.HTTP)
+	d := b.listeners.First(config.HTTP)
 	if d == nil {
 		b.removeHTTPFile()
 		return
 	}
 	f, err := b.opts.FS.Create(path.Join(b.opts.DataDir, httpFile))
 	if err == nil {
-		_, err = f.WriteAt([]byte(d.LocalURL(d.port())+"\n"), 0)
+		_, err = f.WriteAt([]byte(d.LocalURL(d.BoundPort())+"\n"), 0)
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/internal/auth/scram"
 	"github.com/duolog/duolog/kraft/image"
@@ -30,8 +31,8 @@ type Login struct {
 // maxLogin is the maximum lifetime of a Login.
 const maxLogin = 12 * time.Hour
 
-func listenerOf(r *http.Request) *boundListener {
-	return r.Context().Value(listenerKey{}).(*boundListener)
+func listenerOf(r *http.Request) *listeners.Listener {
+	return r.Context().Value(listenerKey{}).(*listeners.Listener)
 }
 
 func anonymous(r *http.Request) route.Caller {
@@ -57,7 +58,7 @@ func (b *Broker) identify(r *http.Request) (c route.Caller, err error) {
 		return c, err
 	}
 	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
-		if c.Principal, err = listenerOf(r).tls.principal(r.TLS.PeerCertificates[0], b.checkUser); err != nil {
+		if c.Principal, err = b.listeners.Principal(listenerOf(r), r.TLS.PeerCertificates[0]); err != nil {
 			return c, fmt.Errorf("%w: %w", ErrLoginFailed, err)
 		}
 	}

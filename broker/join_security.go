@@ -162,13 +162,3 @@ func (p *peers) warnIfWeaker(ctx context.Context) {
 			"this node", "weaknesses", strings.Join(weaknesses, "; "))
 	}
 }
-
-// warnIfControllerOpen logs a warning if the controller listener lets any host bypass the security of client listeners.
-func (b *Broker) warnIfControllerOpen() {
-	profile := b.opts.SecurityProfile()
-	if d := b.listener(config.Controller); d != nil && profile.Secured() && !profile.NodeCertificates {
-		b.log.Warn("the CONTROLLER listener does not authenticate nodes, so any host that can reach it has full "+
-			"access; require TLS with certificates from duolog tls generate (docs/cluster.md#tls-between-nodes)",
-			"listener", d.Name, "address", d.socket.Addr().String())
-	}
-}

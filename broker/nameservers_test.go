@@ -16,8 +16,8 @@ import (
 func TestNameServersByHTTP(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))
 	listeners := map[string]string{}
-	for _, d := range b.listeners {
-		listeners[string(d.Protocol)] = d.socket.Addr().String()
+	for _, d := range b.Addresses() {
+		listeners[string(d.Protocol)] = d.Bound
 	}
 	for path, want := range map[string]string{
 		"/rocketmq/nsaddr": listeners["NAMESRV"], "/rocketmq/nsaddr-unit?nofix=1": listeners["NAMESRV"],

@@ -229,7 +229,7 @@ func (b *Broker) degradedReason() string {
 		quorum = leaderlessQuorum // partitions already includes the remedy
 	}
 	reasons := []string{
-		b.unfitReason(), b.dirs.Problem(), b.dirs.FullDisks(), partitions, quorum, b.connections.problem(),
+		b.unfitReason(), b.dirs.Problem(), b.dirs.FullDisks(), partitions, quorum, b.listeners.Limits().Problem(),
 	}
 	return strings.Join(slices.DeleteFunc(reasons, func(s string) bool { return s == "" }), "; ")
 }

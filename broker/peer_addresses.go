@@ -105,16 +105,9 @@ func (k *addressBook) lookup(node int32) (inUse, failed string) {
 	return k.inUse[node], k.failed[node]
 }
 
-// peerAddress returns the address at which other nodes reach this one.
-func (b *Broker) peerAddress() string {
-	d := b.listener(config.Controller)
-	host, port := b.opts.Advertised(d.Listener, d.port())
-	return net.JoinHostPort(host, strconv.Itoa(port))
-}
-
 // announce sends this node's address to the other nodes until ctx is done.
 func (p *peers) announce(ctx context.Context) {
-	address := p.b.peerAddress()
+	address := p.b.listeners.PeerAddress()
 	round := 0
 	for range ticks.Every(ctx, announceInterval) {
 		meta := p.b.metadata.Load()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/internal/loglimit"
 	"github.com/duolog/duolog/internal/memory"
@@ -76,7 +77,7 @@ var _ kraft.Network = (*peers)(nil)
 
 // newPeers returns nil for a node without a controller listener.
 func newPeers(b *Broker) *peers {
-	if b.listener(config.Controller) == nil {
+	if b.listeners.First(config.Controller) == nil {
 		return nil
 	}
 	p := &peers{
@@ -86,7 +87,8 @@ func newPeers(b *Broker) *peers {
 			"Join requests rejected because the node's security settings are weaker than the cluster's."),
 	}
 	p.mesh = peer.New(peer.Config{
-		Identity: peer.Identity{Node: b.opts.NodeID}, Address: p.address, Dial: b.opts.Network.Dial, TLS: b.tls,
+		Identity: peer.Identity{Node: b.opts.NodeID}, Address: p.address, Dial: b.opts.Network.Dial,
+		TLS:     b.listeners.NodeTLS(),
 		Deliver: p.deliver, Accept: p.accept, Gone: p.peerExited,
 		Failed:  func(node int32, address string) { p.switchAddress(node, address) },
 		Options: peer.Options{BulkBytes: b.opts.PeerQueueBytes()},
@@ -334,9 +336,9 @@ func (t *transport) Send(to raftlog.ReplicaID, m raftlog.Message) {
 }
 
 // open starts accepting peer connections, long before client connections.
-func (p *peers) open(d *boundListener) {
+func (p *peers) open(d *listeners.Listener) {
 	p.serving.Go(func() {
-		if err := d.wire.Serve(wire.Handler(p.mesh.Serve)); err != nil {
+		if err := d.Wire.Serve(wire.Handler(p.mesh.Serve)); err != nil {
 			p.b.fail(fmt.Errorf("listener %s stopped: %w", d.Name, err))
 		}
 	})
@@ -346,7 +348,7 @@ func (p *peers) open(d *boundListener) {
 func (p *peers) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = p.b.listener(config.Controller).wire.Close(ctx) // connections still open are closed forcibly
+	_ = p.b.listeners.First(config.Controller).Wire.Close(ctx) // connections still open are closed forcibly
 	p.mesh.Close()
 	p.serving.Wait()
 }

@@ -67,12 +67,7 @@ func (s *settings) propagate(o *configSnapshot) error {
 	if o.Monitoring.Relog != nil {
 		o.Monitoring.Relog(o.Monitoring.LogLevel, o.Monitoring.LogFormat)
 	}
-	s.b.mu.Lock()
-	listeners := slices.Concat(s.b.listeners, s.b.shardListeners)
-	s.b.mu.Unlock()
-	for _, d := range listeners {
-		d.limit(&o.Options)
-	}
+	s.b.listeners.Configure(&o.Options)
 	s.b.scrubber.reconfigured.Notify()
 	if s.b.shards != nil {
 		s.b.shards.cleaner.Configure(o.CleanerOptions())
@@ -88,8 +83,8 @@ func (s *settings) propagate(o *configSnapshot) error {
 
 // announce registers the node again if its advertised addresses have changed.
 func (s *settings) announce(ctx context.Context, was *configSnapshot) error {
-	before := s.b.registered(&was.Options)
-	after := s.b.registered(s.b.now())
+	before := s.b.listeners.Registered(&was.Options)
+	after := s.b.listeners.Registered(s.b.now())
 	if slices.Equal(before, after) || s.b.shards == nil { // not registered yet
 		return nil
 	}

@@ -98,9 +98,10 @@ func (b *Broker) effectiveOptions(o *config.Options) config.Options {
 	for _, d := range b.dirs.All()[1:] {
 		shown.ExtraDirs = append(shown.ExtraDirs, d.Absolute)
 	}
-	for i, advertised := range b.addresses(o) {
+	ports := b.listeners.BoundPorts()
+	for i, advertised := range b.listeners.Advertised(o) {
 		l := o.Listeners[i]
-		l.Port = b.listeners[i].port()
+		l.Port = ports[i]
 		l.AdvertisedHost = advertised.Host
 		l.AdvertisedPort = advertised.Port
 		shown.Listeners = append(shown.Listeners, l)
@@ -113,7 +114,7 @@ func (b *Broker) voters(o *config.Options) string {
 	if len(o.Cluster.Voters) > 0 {
 		return o.Get("controller.quorum.voters")
 	}
-	for _, l := range b.addresses(o) {
+	for _, l := range b.listeners.Advertised(o) {
 		if l.Protocol == string(config.Kafka) {
 			return fmt.Sprintf("%d@%s", b.opts.NodeID, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
 		}

@@ -76,6 +76,9 @@ func (s *shards) store(id image.ShardID) (*rocketcore.Store, bool) {
 	return store, ok
 }
 
+// IDs returns the shards with an open replica, in ascending order.
+func (s *shards) IDs() []image.ShardID { return slices.Sorted(maps.Keys(*s.open.Load())) }
+
 // openAll opens every shard that the image assigns to this node.
 func (s *shards) openAll(img *image.Image) error {
 	for shard := range img.Shards() {
@@ -172,7 +175,7 @@ func (s *shards) start(ctx context.Context, img *image.Image) error {
 	if err := s.openAll(img); err != nil {
 		return err
 	}
-	if err := s.b.openShardListeners(ctx); err != nil {
+	if err := s.b.listeners.OpenShardPorts(ctx); err != nil {
 		return err
 	}
 	s.b.health.SetPhase("catching up with the shard leaders")
@@ -282,7 +285,7 @@ func (s *shards) remove(id image.ShardID) {
 	next := maps.Clone(*s.open.Load())
 	delete(next, id)
 	s.open.Store(&next)
-	s.b.connections.setShards(len(next))
+	s.b.listeners.Limits().SetShards(len(next))
 	s.leaders.ReplicasChanged()
 }
 
@@ -292,7 +295,7 @@ func (s *shards) add(id image.ShardID, store *rocketcore.Store) {
 	next := map[image.ShardID]*rocketcore.Store{id: store}
 	maps.Copy(next, *s.open.Load())
 	s.open.Store(&next)
-	s.b.connections.setShards(len(next))
+	s.b.listeners.Limits().SetShards(len(next))
 	s.leaders.ReplicasChanged()
 }
 
@@ -307,7 +310,7 @@ func (s *shards) follow(ctx context.Context) {
 		inSync := false
 		err := s.openAll(img)
 		if err == nil {
-			err = s.b.openShardListeners(ctx)
+			err = s.b.listeners.OpenShardPorts(ctx)
 		}
 		if err == nil {
 			inSync, err = s.assign.reconcile(ctx, img)

@@ -2,10 +2,8 @@ package broker
 
 import (
 	"context"
-	"slices"
 	"time"
 
-	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/ticks"
 	"github.com/duolog/duolog/service/route"
 )
@@ -25,7 +23,7 @@ const (
 // forwardStaleRoutes returns when no RocketMQ client depends on this node any more.
 func (b *Broker) forwardStaleRoutes() {
 	limit := b.now().RocketMQ.ShutdownForwarding
-	if limit <= 0 || b.fronts == nil || b.peers == nil || b.Err() != nil || !b.hasRemotingClients() {
+	if limit <= 0 || b.fronts == nil || b.peers == nil || b.Err() != nil || !b.listeners.HasRemotingClients() {
 		return
 	}
 	b.shards.handOver(b.ctx)
@@ -38,19 +36,10 @@ func (b *Broker) forwardStaleRoutes() {
 		if b.hasLeaderElsewhere(ctx) {
 			leaderless = 0
 		}
-		if b.Err() != nil || !b.hasRemotingClients() || leaderless == leaderlessChecks {
+		if b.Err() != nil || !b.listeners.HasRemotingClients() || leaderless == leaderlessChecks {
 			return
 		}
 	}
-}
-
-func (b *Broker) hasRemotingClients() bool {
-	b.mu.Lock()
-	listeners := slices.Concat(b.listeners, b.shardListeners)
-	b.mu.Unlock()
-	return slices.ContainsFunc(listeners, func(d *boundListener) bool {
-		return d.Protocol == config.RocketMQ && d.wire.Connections() > 0
-	})
 }
 
 // hasLeaderElsewhere reports whether one of this node's shards is led by a node that is not stopping too.

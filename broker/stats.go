@@ -2,9 +2,7 @@ package broker
 
 import (
 	"cmp"
-	"slices"
 
-	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/kraft/image"
@@ -26,11 +24,9 @@ func newStats(b *Broker) *stats.Collector {
 }
 
 func (b *Broker) clientListeners() (all []stats.Listener) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, l := range slices.Concat(b.listeners, b.shardListeners) {
-		if l.wire != nil && l.Protocol != config.Controller {
-			all = append(all, stats.Listener{Listener: l.wire, Name: l.Name, Protocol: l.Protocol})
+	for _, l := range b.listeners.All() {
+		if l.ForClients() {
+			all = append(all, stats.Listener{Listener: l.Wire, Name: l.Name, Protocol: l.Protocol})
 		}
 	}
 	return all

@@ -3,8 +3,8 @@ package httpapi
 import (
 	"slices"
 
-	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 )
 
 // clientAddress is an address with which a client of one service is configured.
@@ -18,9 +18,9 @@ type clientAddress struct {
 }
 
 // clientAddresses lists the advertised addresses by service, and then in the order of the listeners.
-func clientAddresses(listeners []broker.Address) []clientAddress {
+func clientAddresses(bound []listeners.Address) []clientAddress {
 	routes := config.NameServer
-	if !slices.ContainsFunc(listeners, func(a broker.Address) bool { return a.Protocol == routes }) {
+	if !slices.ContainsFunc(bound, func(a listeners.Address) bool { return a.Protocol == routes }) {
 		routes = config.RocketMQ // it serves the same requests
 	}
 	all := []clientAddress{}
@@ -31,7 +31,7 @@ func clientAddresses(listeners []broker.Address) []clientAddress {
 		{"kafka", config.Kafka}, {"nameServer", routes}, {"grpc", config.GRPC}, {"mqtt", config.MQTT},
 		{"registry", config.Registry}, {"registry", config.GRPC},
 	} {
-		for _, a := range listeners {
+		for _, a := range bound {
 			if a.Protocol == service.protocol {
 				all = append(all, clientAddress{
 					Service: service.name, Listener: a.Name, Address: a.Advertised, TLS: a.TLS || a.RocketMQTLS,

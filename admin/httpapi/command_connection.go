@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/internal/auth/scram"
 )
@@ -57,7 +57,7 @@ func (c *call) commandConnection() (best commandConnection) {
 }
 
 // mechanismFor returns a password mechanism that a listener offers and the user has a credential for, or "".
-func (c *call) mechanismFor(user string, a broker.Address) string {
+func (c *call) mechanismFor(user string, a listeners.Address) string {
 	for _, m := range []scram.Mechanism{scram.SHA256, scram.SHA512} {
 		if _, ok := c.node.Image().LoginCredential(user, m); ok && c.node.OffersMechanism(a.Name, m.String()) {
 			return m.String()

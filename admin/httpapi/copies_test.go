@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/rocketfmt"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/remoting"
@@ -69,7 +69,7 @@ func (n guardedNode) user(name string, rules ...string) guardedUser {
 	}
 	all := n.node.Addresses()
 	return guardedUser{n.as(name, "pencil"), n.dial(client.Identity{AccessKey: name, Secret: "pencil"}), []kgo.Opt{
-		kgo.SeedBrokers(all[slices.IndexFunc(all, func(a broker.Address) bool { return a.SASL })].Bound),
+		kgo.SeedBrokers(all[slices.IndexFunc(all, func(a listeners.Address) bool { return a.SASL })].Bound),
 		kgo.SASL(scram.Auth{User: name, Pass: "pencil"}.AsSha256Mechanism()),
 	}}
 }
@@ -274,7 +274,8 @@ func TestStuckProducerGroupLeavesCapacity(t *testing.T) {
 	}{{"stuck", 9}, {"healthy", 1}} {
 		stored := 0
 		for range 11 {
-			_, err := n.root.Send(t.Context(), n.queue("orders"), outgoing("v", "TRAN_MSG", "true", "PGROUP", want.group))
+			_, err := n.root.Send(t.Context(), n.queue("orders"),
+				outgoing("v", "TRAN_MSG", "true", "PGROUP", want.group))
 			if err == nil {
 				stored++
 			}

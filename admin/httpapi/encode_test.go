@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/testing/must"
 )
 
@@ -179,7 +179,7 @@ func TestUnpinNeedsFeatureLevel(t *testing.T) {
 }
 
 func TestClientAddresses(t *testing.T) {
-	got := fmt.Sprint(clientAddresses([]broker.Address{
+	got := fmt.Sprint(clientAddresses([]listeners.Address{
 		{Name: "HTTP", Protocol: config.HTTP}, {Name: "CONTROLLER", Protocol: config.Controller},
 		{Name: "WSS", Protocol: config.MQTT, Advertised: "h:1", TLS: true, WebSocket: true},
 		{Name: "GRPC", Protocol: config.GRPC, Advertised: "h:2", RocketMQTLS: true},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/testing/leaks"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/ticks"
@@ -80,7 +81,7 @@ func openAtLevel(t *testing.T, level int32, settings ...string) (c caller, err e
 
 func (c caller) address(p config.Protocol) string {
 	all := c.node.Addresses()
-	return all[slices.IndexFunc(all, func(a broker.Address) bool { return a.Protocol == p })].Bound
+	return all[slices.IndexFunc(all, func(a listeners.Address) bool { return a.Protocol == p })].Bound
 }
 
 func (c caller) with(name, value string) caller {

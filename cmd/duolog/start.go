@@ -20,6 +20,7 @@ import (
 	"github.com/duolog/duolog/admin/httpapi"
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/cmd/duolog/profile"
 	"github.com/duolog/duolog/cmd/duolog/resources"
@@ -147,9 +148,9 @@ func announce(w io.Writer, node *broker.Broker, took time.Duration) error {
 
 // printDisabledProtocols lists the protocols that the node does not serve and how to enable them. Client protocols are
 // not listed for a node without any client listener.
-func printDisabledProtocols(w io.Writer, addresses []broker.Address) {
+func printDisabledProtocols(w io.Writer, addresses []listeners.Address) {
 	has := func(p config.Protocol) bool {
-		return slices.ContainsFunc(addresses, func(a broker.Address) bool { return a.Protocol == p })
+		return slices.ContainsFunc(addresses, func(a listeners.Address) bool { return a.Protocol == p })
 	}
 	serves := has(config.Kafka) || has(config.RocketMQ)
 	if serves && !has(config.Kafka) {
@@ -164,7 +165,7 @@ func printDisabledProtocols(w io.Writer, addresses []broker.Address) {
 }
 
 // printExamples prints example commands for a new user, using the name by which this program was invoked.
-func printExamples(w io.Writer, addresses []broker.Address) {
+func printExamples(w io.Writer, addresses []listeners.Address) {
 	var hints []string
 	seen := map[config.Protocol]bool{}
 	for _, a := range addresses {
@@ -209,7 +210,7 @@ func withoutProfile() string {
 	return " --profile " + profile.None
 }
 
-func protocolLabel(a broker.Address) string {
+func protocolLabel(a listeners.Address) string {
 	switch a.Protocol {
 	case config.Kafka, config.MQTT:
 		label := "Kafka"

@@ -17,6 +17,7 @@ import (
 	"github.com/duolog/duolog/admin/httpapi"
 	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/loopback"
 	"github.com/duolog/duolog/internal/testing/must"
@@ -145,7 +146,7 @@ func (c *cluster) balanced() bool {
 
 func (c *cluster) address(node int, listener string) string {
 	all := c.nodes[node].Addresses()
-	return all[slices.IndexFunc(all, func(a broker.Address) bool { return a.Name == listener })].Bound
+	return all[slices.IndexFunc(all, func(a listeners.Address) bool { return a.Name == listener })].Bound
 }
 
 // sync waits until all nodes have the latest metadata.

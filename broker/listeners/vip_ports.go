@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"context"
@@ -34,21 +34,21 @@ type vip struct {
 
 // openVIPPorts opens a VIP channel for every RocketMQ port that has none yet. Ephemeral ports get none, and a failure
 // does not keep the node from serving. The caller holds mu.
-func (b *Broker) openVIPPorts() {
-	for _, d := range slices.Concat(b.listeners, b.shardListeners) {
+func (s *Set) openVIPPorts() {
+	for _, d := range slices.Concat(s.listeners, s.shardListeners) {
 		if d.sockets == nil || d.vip != nil {
 			continue
 		}
-		d.vip = b.bindVIP(d)
-		at := []any{"listener", d.Name, "port", d.port()}
+		d.vip = s.bindVIP(d)
+		at := []any{"listener", d.Name, "port", d.BoundPort()}
 		switch d.vip.advertised {
-		case d.port():
+		case d.BoundPort():
 		case 0:
-			b.log.Warn("no free VIP channel port; RocketMQ Java clients up to 4.5.0 need vipChannelEnabled=false",
+			s.log.Warn("no free VIP channel port; RocketMQ Java clients up to 4.5.0 need vipChannelEnabled=false",
 				at...)
 		default:
-			b.portsUnregistered = true
-			b.log.Info("VIP channel port is in use; advertising another port to RocketMQ Java clients up to 4.5.0",
+			s.portsUnregistered = true
+			s.log.Info("VIP channel port is in use; advertising another port to RocketMQ Java clients up to 4.5.0",
 				append(at, "advertised_port", d.vip.advertised)...)
 		}
 	}
@@ -56,20 +56,20 @@ func (b *Broker) openVIPPorts() {
 
 // bindVIP finds a port whose VIP port is also available. It tries the listener's own port, then the port two above
 // (whose VIP port is the listener's own), then any free port.
-func (b *Broker) bindVIP(d *boundListener) *vip {
-	for _, advertised := range [...]int{d.port(), d.port() + vipBelow} {
-		if v := b.bindVIPPair(d, advertised); v != nil {
+func (s *Set) bindVIP(d *Listener) *vip {
+	for _, advertised := range [...]int{d.BoundPort(), d.BoundPort() + vipBelow} {
+		if v := s.bindVIPPair(d, advertised); v != nil {
 			return v
 		}
 	}
 	for range vipAttempts {
-		any, err := b.opts.Network.Listen(net.JoinHostPort(d.Host, "0"))
+		any, err := s.opts.Network.Listen(net.JoinHostPort(d.Host, "0"))
 		if err != nil {
 			break
 		}
 		advertised := portOf(any)
 		_ = any.Close() // never used
-		if v := b.bindVIPPair(d, advertised); v != nil {
+		if v := s.bindVIPPair(d, advertised); v != nil {
 			return v
 		}
 	}
@@ -78,17 +78,17 @@ func (b *Broker) bindVIP(d *boundListener) *vip {
 
 // bindVIPPair binds a port to advertise and its VIP port, except for the listener's own port. It returns nil if either
 // is in use.
-func (b *Broker) bindVIPPair(d *boundListener, advertised int) *vip {
+func (s *Set) bindVIPPair(d *Listener, advertised int) *vip {
 	v := &vip{advertised: advertised, sockets: map[int]net.Listener{}}
 	for _, port := range [...]int{advertised - vipBelow, advertised} {
-		if port == d.port() {
+		if port == d.BoundPort() {
 			continue
 		}
-		if port < 1 || port > 65535 || b.releasedPorts[port] {
+		if port < 1 || port > 65535 || s.releasedPorts[port] {
 			v.close()
 			return nil
 		}
-		socket, err := b.opts.Network.Listen(net.JoinHostPort(d.Host, strconv.Itoa(port)))
+		socket, err := s.opts.Network.Listen(net.JoinHostPort(d.Host, strconv.Itoa(port)))
 		if err != nil {
 			v.close()
 			return nil
@@ -109,20 +109,20 @@ func (v *vip) close() {
 
 // releaseVIPPort closes a VIP channel port because a regular listener needs it. It returns false if the port is not a
 // VIP channel port. Old clients are then advertised another port.
-func (b *Broker) releaseVIPPort(port int) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, d := range slices.Concat(b.listeners, b.shardListeners) {
+func (s *Set) releaseVIPPort(port int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range slices.Concat(s.listeners, s.shardListeners) {
 		if d.vip == nil || d.vip.sockets[port] == nil {
 			continue
 		}
 		d.vip.close()
-		d.vip, b.portsUnregistered = nil, true
-		if b.releasedPorts == nil {
-			b.releasedPorts = map[int]bool{}
+		d.vip, s.portsUnregistered = nil, true
+		if s.releasedPorts == nil {
+			s.releasedPorts = map[int]bool{}
 		}
-		b.releasedPorts[port] = true
-		b.log.Info("released VIP channel port (RocketMQ Java clients up to 4.5.0) because another listener needs it",
+		s.releasedPorts[port] = true
+		s.log.Info("released VIP channel port (RocketMQ Java clients up to 4.5.0) because another listener needs it",
 			"listener", d.Name, "port", port)
 		return true
 	}
@@ -131,12 +131,12 @@ func (b *Broker) releaseVIPPort(port int) bool {
 
 // GiveUpPort releases a VIP channel port for another node on this machine. When it returns, a replacement port is
 // advertised, if one is available.
-func (b *Broker) GiveUpPort(ctx context.Context, port int) bool {
-	if !b.releaseVIPPort(port) {
+func (s *Set) GiveUpPort(ctx context.Context, port int) bool {
+	if !s.releaseVIPPort(port) {
 		return false
 	}
-	if err := b.openShardListeners(ctx); err != nil {
-		b.log.Warn("failed to register VIP channel ports", "err", err)
+	if err := s.OpenShardPorts(ctx); err != nil {
+		s.log.Warn("failed to register VIP channel ports", "err", err)
 	}
 	return true
 }
@@ -146,21 +146,21 @@ const portReleaseTimeout = 2 * time.Second
 
 // listen binds a listener's socket. If the port is in use, it requests its release, which succeeds if a node uses it
 // only as a VIP channel.
-func (b *Broker) listen(host string, port int) (net.Listener, error) {
+func (s *Set) listen(host string, port int) (net.Listener, error) {
 	address := net.JoinHostPort(host, strconv.Itoa(port))
-	socket, err := b.opts.Network.Listen(address)
+	socket, err := s.opts.Network.Listen(address)
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		return socket, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), portReleaseTimeout)
 	defer cancel()
-	if !b.releaseVIPPort(port) && !b.requestPort(ctx, host, port) {
+	if !s.releaseVIPPort(port) && !s.requestPort(ctx, host, port) {
 		return nil, err
 	}
 	again := time.NewTicker(10 * time.Millisecond)
 	defer again.Stop()
 	for {
-		if socket, err = b.opts.Network.Listen(address); !errors.Is(err, syscall.EADDRINUSE) {
+		if socket, err = s.opts.Network.Listen(address); !errors.Is(err, syscall.EADDRINUSE) {
 			return socket, err
 		}
 		select {
@@ -173,11 +173,11 @@ func (b *Broker) listen(host string, port int) (net.Listener, error) {
 
 // requestPort requests the release of a local port from the process that listens on it. It returns false if that
 // process is not a node, or needs the port.
-func (b *Broker) requestPort(ctx context.Context, host string, port int) bool {
+func (s *Set) requestPort(ctx context.Context, host string, port int) bool {
 	if hostport.IsWildcard(host) {
 		host = "127.0.0.1"
 	}
-	c, err := client.DialBy(ctx, b.opts.Network.Dial, net.JoinHostPort(host, strconv.Itoa(port)))
+	c, err := client.DialBy(ctx, s.opts.Network.Dial, net.JoinHostPort(host, strconv.Itoa(port)))
 	if err != nil {
 		return false
 	}
@@ -187,16 +187,16 @@ func (b *Broker) requestPort(ctx context.Context, host string, port int) bool {
 }
 
 // addVIP appends the ports advertised to old clients, where they differ from the listeners' own. The caller holds mu.
-func (b *Broker) addVIP(all []image.Listener) []image.Listener {
-	for _, d := range slices.Concat(b.listeners, b.shardListeners) {
-		if d.vip == nil || d.vip.advertised == 0 || d.vip.advertised == d.port() {
+func (s *Set) addVIP(all []image.Listener) []image.Listener {
+	for _, d := range slices.Concat(s.listeners, s.shardListeners) {
+		if d.vip == nil || d.vip.advertised == 0 || d.vip.advertised == d.BoundPort() {
 			continue
 		}
 		name := image.VIPListener(d.Name)
 		for _, l := range all {
 			if l.Name == d.Name {
 				all = append(all, image.Listener{
-					Name: name, Protocol: l.Protocol, Host: l.Host, Port: l.Port + d.vip.advertised - d.port(),
+					Name: name, Protocol: l.Protocol, Host: l.Host, Port: l.Port + d.vip.advertised - d.BoundPort(),
 				})
 				break
 			}
@@ -206,15 +206,15 @@ func (b *Broker) addVIP(all []image.Listener) []image.Listener {
 }
 
 // VIPAddresses returns the bound and advertised addresses for RocketMQ Java clients up to 4.5.0, by listener name.
-func (b *Broker) VIPAddresses() map[string]Address {
+func (s *Set) VIPAddresses() map[string]Address {
 	advertised := map[string]image.Listener{}
-	for _, l := range b.registered(b.now()) {
+	for _, l := range s.Registered(s.now()) {
 		advertised[l.Name] = l
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	all := map[string]Address{}
-	for _, d := range b.listeners {
+	for _, d := range s.listeners {
 		if d.vip == nil || d.vip.advertised == 0 {
 			continue
 		}
@@ -232,7 +232,7 @@ func (b *Broker) VIPAddresses() map[string]Address {
 }
 
 // boundHost returns the host of a listener's socket address.
-func boundHost(d *boundListener) string {
+func boundHost(d *Listener) string {
 	host, _, err := net.SplitHostPort(d.socket.Addr().String())
 	if err != nil {
 		return d.Host

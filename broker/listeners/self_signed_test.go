@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"crypto/tls"
@@ -10,6 +10,7 @@ import (
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/protocol/wire"
 )
 
 // A client that trusts the certificate from the first start can connect after a restart. A corrupt certificate is
@@ -21,15 +22,15 @@ func TestSelfSignedCertificateIsKept(t *testing.T) {
 	var roots *x509.CertPool
 	connect := func() error {
 		t.Helper()
-		b := open(t, o)
-		defer func() { must.OK(t, b.Close()) }()
+		s := bind(t, o)
+		s.Accept(func(*config.Listener) wire.Handler { return func(*wire.Conn) error { return nil } })
 		if roots == nil {
 			trusted, err := vfs.ReadFile(fs, file, maxSelfSignedBytes)
 			must.OK(t, err)
 			roots = x509.NewCertPool()
 			roots.AppendCertsFromPEM(trusted)
 		}
-		c, err := tls.Dial("tcp", b.listener(config.GRPC).socket.Addr().String(),
+		c, err := tls.Dial("tcp", s.First(config.GRPC).socket.Addr().String(),
 			&tls.Config{RootCAs: roots, NextProtos: []string{"h2"}})
 		if err != nil {
 			return err

@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"crypto/tls"
@@ -25,23 +25,23 @@ const (
 
 // loadSelfSigned gives the stored self-signed certificate to the listeners without a certificate, if one of them serves
 // gRPC. If that fails, they present a temporary certificate until the node stops.
-func (b *Broker) loadSelfSigned() {
-	without := slices.DeleteFunc(slices.Clone(b.listeners), func(d *boundListener) bool {
+func (s *Set) loadSelfSigned() {
+	without := slices.DeleteFunc(slices.Clone(s.listeners), func(d *Listener) bool {
 		return d.tls == nil || d.tls.store != nil
 	})
-	if !slices.ContainsFunc(without, func(d *boundListener) bool { return d.Protocol == config.GRPC }) {
+	if !slices.ContainsFunc(without, func(d *Listener) bool { return d.Protocol == config.GRPC }) {
 		return
 	}
-	cert, err := b.readSelfSigned()
+	cert, err := s.readSelfSigned()
 	if err != nil {
 		if !errors.Is(err, vfs.ErrNotExist) {
-			b.log.Info("replacing the self-signed certificate; clients that trust the old one need the new one", "file",
+			s.log.Info("replacing the self-signed certificate; clients that trust the old one need the new one", "file",
 				selfSignedFile, "reason", err)
 		}
-		cert, err = b.writeSelfSigned()
+		cert, err = s.writeSelfSigned()
 	}
 	if err != nil {
-		b.log.Warn("cannot store the self-signed certificate; it will change at the next restart", "err", err)
+		s.log.Warn("cannot store the self-signed certificate; it will change at the next restart", "err", err)
 		return
 	}
 	for _, d := range without {
@@ -49,9 +49,9 @@ func (b *Broker) loadSelfSigned() {
 	}
 }
 
-func (b *Broker) readSelfSigned() (tls.Certificate, error) {
-	certificate, err := vfs.ReadFile(b.opts.FS, path.Join(b.opts.DataDir, selfSignedFile), maxSelfSignedBytes)
-	key, keyErr := vfs.ReadFile(b.opts.FS, path.Join(b.opts.DataDir, selfSignedKeyFile), maxSelfSignedBytes)
+func (s *Set) readSelfSigned() (tls.Certificate, error) {
+	certificate, err := vfs.ReadFile(s.opts.FS, path.Join(s.opts.DataDir, selfSignedFile), maxSelfSignedBytes)
+	key, keyErr := vfs.ReadFile(s.opts.FS, path.Join(s.opts.DataDir, selfSignedKeyFile), maxSelfSignedBytes)
 	if err = errors.Join(err, keyErr); err != nil {
 		return tls.Certificate{}, err
 	}
@@ -64,9 +64,9 @@ func (b *Broker) readSelfSigned() (tls.Certificate, error) {
 
 // writeSelfSigned replaces both files. After a crash between the two writes they do not match, and the next start
 // replaces them again.
-func (b *Broker) writeSelfSigned() (tls.Certificate, error) {
+func (s *Set) writeSelfSigned() (tls.Certificate, error) {
 	hosts := []string{"localhost", "127.0.0.1", "::1"}
-	for _, a := range b.Addresses() {
+	for _, a := range s.Addresses() {
 		if host, _, err := net.SplitHostPort(a.Advertised); err == nil && !hostport.IsWildcard(host) &&
 			!slices.Contains(hosts, host) {
 			hosts = append(hosts, host)
@@ -74,10 +74,10 @@ func (b *Broker) writeSelfSigned() (tls.Certificate, error) {
 	}
 	certificate, key, err := certificates.SelfSigned(hosts...)
 	if err == nil {
-		err = vfs.WriteFile(b.opts.FS, path.Join(b.opts.DataDir, selfSignedKeyFile), key)
+		err = vfs.WriteFile(s.opts.FS, path.Join(s.opts.DataDir, selfSignedKeyFile), key)
 	}
 	if err == nil {
-		err = vfs.WriteFile(b.opts.FS, path.Join(b.opts.DataDir, selfSignedFile), certificate)
+		err = vfs.WriteFile(s.opts.FS, path.Join(s.opts.DataDir, selfSignedFile), certificate)
 	}
 	if err != nil {
 		return tls.Certificate{}, err

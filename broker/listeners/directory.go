@@ -1,9 +1,7 @@
-package broker
+package listeners
 
 import (
-	"encoding/json"
 	"net"
-	"net/http"
 	"slices"
 
 	"github.com/duolog/duolog/broker/config"
@@ -16,11 +14,11 @@ var clientProtocols = map[config.Protocol]wire.Protocol{
 	config.GRPC: wire.GRPC, config.HTTP: wire.HTTP, config.MQTT: wire.MQTT,
 }
 
-// directory lists the client listeners for a tool that has connected to d. A listener that advertises the same host as
+// Directory lists the client listeners for a tool that has connected to d. A listener that advertises the same host as
 // d is probably reachable from the same network, so it comes first.
-func (b *Broker) directory(d *boundListener) wire.Directory {
-	all := b.Addresses()
-	own := slices.Index(b.listeners, d)
+func (s *Set) Directory(d *Listener) wire.Directory {
+	all := s.Addresses()
+	own := slices.Index(s.listeners, d)
 	if own < 0 {
 		own = d.base // a per-shard port
 	}
@@ -39,9 +37,4 @@ func (b *Broker) directory(d *boundListener) wire.Directory {
 		}
 	}
 	return wire.Directory{Protocol: clientProtocols[d.Protocol], Listeners: append(near, far...)}
-}
-
-func (b *Broker) serveDirectory(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(b.directory(listenerOf(r))) // a disconnected client needs no response
 }

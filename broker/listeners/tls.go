@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"crypto/tls"
@@ -184,19 +184,40 @@ func (c *clientTLS) principal(cert *x509.Certificate, checkUser func(principal s
 
 // certificateExpiry returns the earliest expiry of the certificates that this node presents, or false if none is
 // configured.
-func (b *Broker) certificateExpiry() (first time.Time, any bool) {
+func (s *Set) certificateExpiry() (first time.Time, any bool) {
 	note := func(expiry time.Time) {
 		if !any || expiry.Before(first) {
 			first, any = expiry, true
 		}
 	}
-	if b.tls != nil {
-		note(b.tls.Expiry())
+	if s.tls != nil {
+		note(s.tls.Expiry())
 	}
-	for _, d := range b.listeners {
+	for _, d := range s.listeners {
 		if d.tls != nil && d.tls.store != nil {
 			note(d.tls.store.Expiry())
 		}
 	}
 	return first, any
+}
+
+// RegisterCertificateMetric exports the earliest expiry, if the node has a configured certificate.
+func (s *Set) RegisterCertificateMetric() {
+	if _, any := s.certificateExpiry(); !any {
+		return
+	}
+	s.metrics.GaugeFunc("duolog_certificate_end_timestamp_seconds",
+		"Earliest expiry time of the certificates that this node presents to peers and clients.",
+		func() float64 {
+			ends, _ := s.certificateExpiry()
+			return float64(ends.Unix())
+		})
+}
+
+// NodeTLS returns the TLS configuration for connections between nodes, or nil if they are plaintext.
+func (s *Set) NodeTLS() *peer.TLS { return s.tls }
+
+// Principal returns the principal of a client certificate that a listener has verified.
+func (s *Set) Principal(d *Listener, cert *x509.Certificate) (string, error) {
+	return d.tls.principal(cert, s.checkUser)
 }
