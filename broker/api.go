@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"sync/atomic"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/httpserver"
 	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/kraft/image"
@@ -28,17 +30,12 @@ type API struct {
 	cancel   context.CancelFunc
 }
 
-// APIClientID is the client id of requests that arrive through the HTTP API.
-const APIClientID = "duolog-http"
-
 // Errors for rejected HTTP API requests.
 var (
-	ErrNotReady    = errors.New("HTTP API unavailable")
-	ErrAPIClosed   = errors.New("the HTTP API is closed")
-	ErrUnknownHost = errors.New("unknown host name")
-	ErrLoginFailed = errors.New("authentication failed")
-	ErrForbidden   = errors.New("access denied")
-	ErrNotFound    = errors.New("does not exist")
+	ErrNotReady  = errors.New("HTTP API unavailable")
+	ErrAPIClosed = errors.New("the HTTP API is closed")
+	ErrForbidden = errors.New("access denied")
+	ErrNotFound  = errors.New("does not exist")
 )
 
 func newAPI(b *Broker) (*API, error) {
@@ -112,7 +109,7 @@ func (a *API) canDescribe(c route.Caller, img *image.Image, t image.ResourceType
 func (a *API) authorizeCluster(c route.Caller, o image.Operation) error {
 	if !a.b.authorizer.Authorize(a.Image(), c.AuthClient(), o, image.ClusterResource, image.ClusterName) {
 		return fmt.Errorf("%w: %q is not authorized to %v the cluster; %s", ErrForbidden, c.Principal, o,
-			explainAdvice(c.Principal, o))
+			httpserver.ExplainAdvice(c.Principal, o))
 	}
 	return nil
 }
@@ -132,4 +129,12 @@ func (b *Broker) ConsoleURL() string {
 		return l.LocalURL(port) + "/"
 	}
 	return "http://" + l.LocalURL(port) + "/"
+}
+
+// NodeRoutes lists the patterns of the HTTP routes outside the API and the console.
+func (a *API) NodeRoutes() []string { return a.b.http.Routes() }
+
+// ServeRegistry serves a schema registry request of an admitted caller. Its path must be relative to the registry.
+func (a *API) ServeRegistry(w http.ResponseWriter, r *http.Request, c route.Caller) {
+	a.b.fronts.registry.Serve(w, r, c)
 }

@@ -1,10 +1,13 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/httpserver"
+	"github.com/duolog/duolog/broker/login"
 	"github.com/duolog/duolog/service/route"
 )
 
@@ -16,7 +19,7 @@ func (a *API) Admit(r *http.Request) (route.Caller, error) {
 		return route.Caller{}, fmt.Errorf("%w: the node is starting or stopping", ErrNotReady)
 	case o.HTTP.APIAccess == config.AccessOff:
 		return route.Caller{}, fmt.Errorf("%w: http.api.access is off", ErrAPIClosed)
-	case !apiAllowsSource(o, r):
+	case !httpserver.AllowsSource(o, r):
 		advice := "run duolog config set http.api.access=login to allow authenticated users"
 		if !o.Security.Permissions.On && len(o.KafkaLogins()) == 0 && !o.Security.Signatures.Required {
 			advice += ", or set http.api.access=open to allow any client that can reach this port"
@@ -24,36 +27,48 @@ func (a *API) Admit(r *http.Request) (route.Caller, error) {
 		return route.Caller{}, fmt.Errorf("%w to remote clients, including a container's host: %s", ErrAPIClosed,
 			advice)
 	case r.TLS == nil && !o.KnowsHost(r.Host): // with TLS, the browser verifies the host name
-		return route.Caller{}, fmt.Errorf("%w %.100q: add it to http.api.hosts, or use the IP address", ErrUnknownHost,
-			r.Host)
+		return route.Caller{},
+			fmt.Errorf("%w %.100q: add it to http.api.hosts, or use the IP address", httpserver.ErrUnknownHost,
+				r.Host)
 	case !a.b.isBroker():
 		return route.Caller{}, fmt.Errorf("%w: this node is only a controller; send the request to a broker",
 			ErrNotReady)
 	}
-	return a.b.identify(r)
-}
-
-// apiAllowsSource reports whether http.api.access allows the request's source address.
-func apiAllowsSource(o *config.Options, r *http.Request) bool {
-	return o.HTTP.APIAccess != config.AccessOff && (o.HTTP.APIAccess != config.AccessLocal || isLocal(r))
+	return a.b.http.Identify(r)
 }
 
 // LoginRequired reports whether anonymous callers are rejected.
 func (a *API) LoginRequired(r *http.Request) bool {
 	o := a.b.now()
 	return o.HTTP.APIAccess != config.AccessOpen &&
-		(o.HTTP.APIAccess != config.AccessLocal || o.LoginRequired(listenerOf(r).Listener))
+		(o.HTTP.APIAccess != config.AccessLocal || o.LoginRequired(httpserver.ListenerOf(r).Listener))
 }
 
-// isLocal reports whether a request originates on this machine. Requests forwarded by a local proxy, such as a sidecar,
-// do not count.
-func isLocal(r *http.Request) bool {
-	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Proto", "X-Real-Ip", "Via"} {
-		if r.Header.Get(name) != "" {
-			return false
-		}
-	}
-	c := anonymous(r)
-	return c.Remote.Addr().IsLoopback() && c.Local.Addr().IsLoopback() ||
-		c.Remote.IsValid() && c.Remote.Addr() == c.Local.Addr()
+// LogIn verifies a token or, if there is none, a user's password.
+func (a *API) LogIn(r *http.Request, user, password, token string) (login.Session, error) {
+	return a.b.logins.LogIn(r, user, password, token)
+}
+
+// SessionValid reports whether a session is still valid. It becomes invalid when it or its token expires, its user is
+// removed or disabled, or the password changes.
+func (a *API) SessionValid(l *login.Session) bool { return a.b.logins.Valid(l) }
+
+// UntilRevoked returns a context for a request that is canceled, with a cause that wraps login.ErrFailed, when the
+// caller's user is removed or disabled. ctx must be canceled at the end of the request.
+func (a *API) UntilRevoked(ctx context.Context, c route.Caller) context.Context {
+	r := &revocableRequest{}
+	r.ctx, r.cancel = context.WithCancelCause(ctx)
+	a.b.fronts.service.Guard.CloseIfRevoked(r, c.Principal)
+	return r.ctx
+}
+
+type revocableRequest struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+}
+
+func (r *revocableRequest) Context() context.Context { return r.ctx }
+
+func (r *revocableRequest) Close(reason error) {
+	r.cancel(fmt.Errorf("%w: %w", login.ErrFailed, reason))
 }

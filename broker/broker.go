@@ -14,10 +14,11 @@ import (
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/broker/health"
+	"github.com/duolog/duolog/broker/httpserver"
 	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/broker/logdirs"
+	"github.com/duolog/duolog/broker/login"
 	"github.com/duolog/duolog/broker/stats"
-	"github.com/duolog/duolog/internal/loglimit"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
@@ -25,6 +26,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/quota"
 	"github.com/duolog/duolog/raftlog/integrity"
+	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/rpc"
 )
 
@@ -42,14 +44,10 @@ type Broker struct {
 	settings   *settings
 	authorizer *authorizer.Authorizer // authorizes clients
 	quotas     quota.Limits           // client quotas
-	tokens     sync.Map               // Tokens → *tokens.Checker
-
-	failedLogins loglimit.Limit // limits log lines about failed HTTP authentication
-	// held while an HTTP password is verified, so that brute-force attempts use at most one CPU
-	hashing sync.Mutex
+	logins     *login.Authenticator
 
 	listeners *listeners.Set
-	http      *httpServer
+	http      *httpserver.Server
 	web       func(*API) http.Handler
 	api       *API // nil without web
 	meta      *kraft.Node
@@ -118,9 +116,10 @@ func openOnce(ctx context.Context, o config.Options, web func(*API) http.Handler
 	b.integrity = newIntegrity(&b.opts, b.metrics)
 	b.scrubber = newScrubber(b)
 	b.settings = newSettings(b)
+	b.logins = login.New(b.now, b.imageOrEmpty, b.log)
 	b.listeners = listeners.New(listeners.Config{
 		Options: &b.opts, Current: b.now, Metadata: b.metadata.Load, Metrics: b.metrics, Quotas: &b.quotas,
-		CheckUser: b.checkUser, LocalShards: func() []image.ShardID { return b.shards.IDs() },
+		CheckUser: b.logins.CheckUser, LocalShards: func() []image.ShardID { return b.shards.IDs() },
 		Run: b.run, Fail: b.fail,
 	})
 	b.authorizer = newAuthorizer(b)
@@ -168,7 +167,6 @@ func (b *Broker) open(ctx context.Context) error {
 		}
 	}
 	b.serveHTTP()
-	b.writeHTTPFile()
 	// A start that waits for disk space must end when it is cancelled.
 	defer context.AfterFunc(ctx, b.stopSpaceWaits)()
 	b.dirs.WatchDisks(b.spaceWaits, b.run)
@@ -436,8 +434,7 @@ func (b *Broker) close() error {
 		b.peers.close()
 	}
 	if b.http != nil {
-		b.removeHTTPFile()
-		errs = append(errs, b.http.close())
+		errs = append(errs, b.http.Close())
 	}
 	return errors.Join(append(errs, b.dirs.Unlock())...)
 }
@@ -463,3 +460,37 @@ func (b *Broker) fenceForShutdown(ctx context.Context) {
 
 // current is a value behind a pointer that readers load without a lock.
 type current[T any] struct{ atomic.Pointer[T] }
+
+// newAuthorizer creates the authorizer shared by all client listeners.
+func newAuthorizer(b *Broker) *authorizer.Authorizer {
+	a := authorizer.New(authorizer.Options{Now: b.opts.Now, Logger: b.log, Metrics: b.metrics})
+	p := b.opts.Security.Permissions
+	super := authorizer.ParsePrincipals(p.SuperUsers)
+	a.Configure(authorizer.Settings{On: p.On, SuperUsers: super, AllowWithoutRules: p.AllowWithoutRules})
+	if p.On && len(super) == 0 && !p.AllowWithoutRules {
+		b.log.Warn("authorization is enabled without super.users, so no client can create ACLs")
+	}
+	return a
+}
+
+// serveHTTP starts the HTTP server, with the API and the console if the node has them.
+func (b *Broker) serveHTTP() {
+	b.http = httpserver.New(httpserver.Config{
+		Options: &b.opts, Current: b.now, Image: b.imageOrEmpty, Metrics: b.metrics, Health: b.health,
+		Listeners: b.listeners, Logins: b.logins, Authorizer: b.authorizer,
+		Service: func() *service.Service { return b.fronts.service },
+	})
+	var web http.Handler
+	if b.api != nil {
+		web = b.web(b.api)
+	}
+	b.http.Start(web)
+}
+
+// imageOrEmpty returns the latest metadata image, or an empty one until the metadata log is open.
+func (b *Broker) imageOrEmpty() *image.Image {
+	if meta := b.metadata.Load(); meta != nil {
+		return meta.Image()
+	}
+	return new(image.Image)
+}

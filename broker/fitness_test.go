@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/httpserver"
 	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/testing/bubble"
@@ -117,7 +118,8 @@ func TestHungNodeYieldsAndRecovers(t *testing.T) {
 				t.Errorf("node %d still advertises the hung node", b.id())
 			}
 		}
-		for clientID, namesSelf := range map[string]bool{"duolog 0.2.0": true, APIClientID: true, "billing": false} {
+		for clientID, namesSelf := range map[string]bool{"duolog 0.2.0": true, httpserver.ClientID: true,
+			"billing": false} {
 			if got := controllerOf(t, hung, clientID); (got == hung.NodeID()) != namesSelf {
 				t.Errorf("node %d names node %d as the controller to client %q", hung.id(), got, clientID)
 			}

@@ -126,7 +126,7 @@ func (b *Broker) kafkaOptions() kafkacompat.Options {
 	k.SessionPartitions = o.SessionPartitions()
 	for _, l := range b.opts.Listeners {
 		if login, ok := k.Logins[l.Name]; ok {
-			login.Tokens = b.checker(b.opts.LoginsOf(l).Tokens)
+			login.Tokens = b.logins.Tokens(b.opts.LoginsOf(l).Tokens)
 			k.Logins[l.Name] = login
 		}
 	}
@@ -134,7 +134,7 @@ func (b *Broker) kafkaOptions() kafkacompat.Options {
 }
 
 // mqttOptions returns the options of the MQTT front.
-func (b *Broker) mqttOptions() mqttcompat.Options { return b.now().MQTTOptions(b.checker) }
+func (b *Broker) mqttOptions() mqttcompat.Options { return b.now().MQTTOptions(b.logins.Tokens) }
 
 // configure applies the current settings.
 func (f *fronts) configure(b *Broker) error {
@@ -191,4 +191,23 @@ func (b *Broker) handlerFor(l *config.Listener) wire.Handler {
 		return b.fronts.mqtt.Serve
 	}
 	return b.fronts.remoting.Serve
+}
+
+// grpcOrRegistry serves a connection to a gRPC listener, whose default port is also that of Confluent's registry. gRPC
+// clients use HTTP/2, and the registry's clients HTTP/1.
+func (b *Broker) grpcOrRegistry(c *wire.Conn, l *config.Listener) error {
+	isHTTP, err := c.SpeaksHTTP()
+	switch {
+	case err != nil:
+		return err
+	case isHTTP:
+		return b.serveRegistry(c, l)
+	}
+	return b.fronts.grpc.Serve(c)
+}
+
+// serveRegistry serves the schema registry on a connection. l is nil for duolog's tools.
+func (b *Broker) serveRegistry(c *wire.Conn, l *config.Listener) error {
+	b.fronts.service.Guard.CloseIfRevoked(c, c.Principal())
+	return b.http.ServeRegistry(c, l, b.fronts.registry)
 }

@@ -1,11 +1,15 @@
 package broker
 
 import (
+	"errors"
+	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 )
@@ -53,4 +57,17 @@ func TestGRPCOnTheHTTPListener(t *testing.T) {
 			t.Errorf("%q returned %d, %q", kind, response.StatusCode, got)
 		}
 	}
+}
+
+// get requests a path from a node's HTTP listener.
+func get(t *testing.T, b *Broker, path string) (status int, text string) {
+	t.Helper()
+	all := b.Addresses()
+	i := slices.IndexFunc(all, func(a listeners.Address) bool { return a.Protocol == config.HTTP })
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	response, err := client.Get("http://" + all[i].Bound + path)
+	must.OK(t, err)
+	body, err := io.ReadAll(response.Body)
+	must.OK(t, errors.Join(err, response.Body.Close()))
+	return response.StatusCode, string(body)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -202,9 +201,8 @@ func TestDynamicSettingsReachEngine(t *testing.T) {
 	}
 	shown := func(row string) string {
 		t.Helper()
-		w := httptest.NewRecorder()
-		b.http.server.Handler.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
-		for line := range strings.Lines(w.Body.String()) {
+		_, page := get(t, b, "/metrics")
+		for line := range strings.Lines(page) {
 			if strings.HasPrefix(line, row) {
 				return line
 			}
@@ -244,11 +242,8 @@ func TestEnableProfilingAtRuntime(t *testing.T) {
 		if step.change != "" {
 			admin.must([]string{step.change}, 1)
 		}
-		w := httptest.NewRecorder()
-		b.http.server.Handler.ServeHTTP(w,
-			httptest.NewRequest("GET", profiles+"heap?debug=1", nil))
-		if w.Code != step.want {
-			t.Errorf("after %q: %d %.80s", step.change, w.Code, w.Body)
+		if status, text := get(t, b, "/debug/pprof/heap?debug=1"); status != step.want {
+			t.Errorf("after %q: %d %.80s", step.change, status, text)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/broker/login"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/route"
@@ -47,9 +47,9 @@ func TestLimitsAreClientErrors(t *testing.T) {
 
 func TestLoginsEvictOnlyOwnSessions(t *testing.T) {
 	s := newSessions()
-	other, first := s.add(broker.Login{Principal: "User:other"}), s.add(broker.Login{Principal: "User:script"})
+	other, first := s.add(login.Session{Principal: "User:other"}), s.add(login.Session{Principal: "User:script"})
 	for range maxSessions {
-		s.add(broker.Login{Principal: "User:script"})
+		s.add(login.Session{Principal: "User:script"})
 	}
 	_, hasOther := s.logins.Get(other)
 	if _, hasFirst := s.logins.Get(first); !hasOther || hasFirst {

@@ -13,6 +13,8 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/broker/httpserver"
+	"github.com/duolog/duolog/broker/login"
 	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/service/fault"
 )
@@ -41,8 +43,8 @@ var statuses = []struct {
 }{
 	{broker.ErrNotReady, http.StatusServiceUnavailable, "unavailable"},
 	{broker.ErrAPIClosed, http.StatusForbidden, "api_closed"},
-	{broker.ErrUnknownHost, http.StatusForbidden, "unknown_host"},
-	{broker.ErrLoginFailed, http.StatusUnauthorized, "login_failed"},
+	{httpserver.ErrUnknownHost, http.StatusForbidden, "unknown_host"},
+	{login.ErrFailed, http.StatusUnauthorized, "login_failed"},
 	{broker.ErrForbidden, http.StatusForbidden, "forbidden"},
 	{broker.ErrNotFound, http.StatusNotFound, "not_found"},
 	{admin.ErrUsage, http.StatusBadRequest, "invalid"},

@@ -20,6 +20,8 @@ import (
 
 	"github.com/duolog/duolog/admin"
 	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/broker/httpserver"
+	"github.com/duolog/duolog/broker/login"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/protocol/remoting/client"
 	"github.com/duolog/duolog/service/route"
@@ -139,7 +141,7 @@ func (c *call) serve(route endpoint) (out any, err error) {
 	if out, err = route.serve(c); err == nil && route.method != http.MethodGet && !route.frequent {
 		c.node.Changed()
 	}
-	if cause := context.Cause(c.ctx); errors.Is(cause, broker.ErrLoginFailed) {
+	if cause := context.Cause(c.ctx); errors.Is(cause, login.ErrFailed) {
 		return nil, cause
 	}
 	return out, err
@@ -167,7 +169,7 @@ func (c *call) connect(_ context.Context, address string) (net.Conn, error) {
 }
 
 func (c *call) dialKafka() (*admin.Client, error) {
-	return admin.DialWith(c.ctx, &admin.Security{Connect: c.connect}, c.node.Address(), broker.APIClientID)
+	return admin.DialWith(c.ctx, &admin.Security{Connect: c.connect}, c.node.Address(), httpserver.ClientID)
 }
 
 func (c *call) dialRocketMQ(ctx context.Context) (*client.Client, error) {

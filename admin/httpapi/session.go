@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/login"
 	"github.com/duolog/duolog/internal/auth/sasl"
 	"github.com/duolog/duolog/internal/lru"
 	"github.com/duolog/duolog/kraft/image"
@@ -26,17 +26,17 @@ const (
 // sessions holds this node's browser sessions by cookie value. They are not persisted.
 type sessions struct {
 	mu     sync.Mutex // guards the cache and its values
-	logins *lru.Cache[string, *broker.Login]
+	logins *lru.Cache[string, *login.Session]
 	byUser *lru.Cache[string, []string] // cookie values by principal, oldest first
 }
 
 func newSessions() *sessions {
 	return &sessions{
-		logins: lru.New[string, *broker.Login](maxSessions), byUser: lru.New[string, []string](maxSessions),
+		logins: lru.New[string, *login.Session](maxSessions), byUser: lru.New[string, []string](maxSessions),
 	}
 }
 
-func (s *sessions) add(l broker.Login) (secret string) {
+func (s *sessions) add(l login.Session) (secret string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	secret = rand.Text()
@@ -53,7 +53,7 @@ func (s *sessions) add(l broker.Login) (secret string) {
 }
 
 // withLogin calls do if the request has a session cookie.
-func (c *call) withLogin(do func(*broker.Login)) {
+func (c *call) withLogin(do func(*login.Session)) {
 	cookie, err := c.r.Cookie(c.cookie("").Name)
 	if err != nil {
 		return
@@ -76,7 +76,7 @@ func (c *call) cookie(secret string) *http.Cookie {
 }
 
 func (c *call) resumeSession() {
-	c.withLogin(func(l *broker.Login) {
+	c.withLogin(func(l *login.Session) {
 		if c.r.Header.Get("Authorization") == "" && c.node.SessionValid(l) {
 			c.caller.Principal = l.Principal
 		}
@@ -136,17 +136,17 @@ type credentials struct {
 }
 
 func logIn(c *call, in struct{ Body credentials }) (session, error) {
-	login, err := c.node.LogIn(c.r, in.Body.User, in.Body.Password, in.Body.Token)
+	verified, err := c.node.LogIn(c.r, in.Body.User, in.Body.Password, in.Body.Token)
 	if err != nil {
 		return session{}, err
 	}
-	http.SetCookie(c.w, c.cookie(c.sessions.add(login)))
-	c.caller.Principal = login.Principal
+	http.SetCookie(c.w, c.cookie(c.sessions.add(verified)))
+	c.caller.Principal = verified.Principal
 	return getSession(c, none{})
 }
 
 func logOut(c *call, _ none) (none, error) {
-	c.withLogin(func(l *broker.Login) { *l = broker.Login{} })
+	c.withLogin(func(l *login.Session) { *l = login.Session{} })
 	gone := c.cookie("")
 	gone.MaxAge = -1
 	http.SetCookie(c.w, gone)

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/httpserver"
 	"github.com/duolog/duolog/cmd/duolog/settings"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/protocol/wire"
@@ -40,7 +40,7 @@ func FindOwnNode(dataDir string, environ []string) OwnNode {
 		o, _ = config.MergeSettings(nil) // duolog start reports invalid settings
 	}
 	n := OwnNode{configured: dataDir+o.Given["data.dir"]+o.Given["listeners"] != ""}
-	if address, ok := broker.HTTPAddress(vfs.Disk{}, cmp.Or(dataDir, o.DataDir)); ok {
+	if address, ok := httpserver.Address(vfs.Disk{}, cmp.Or(dataDir, o.DataDir)); ok {
 		n.http = address
 		return n
 	}

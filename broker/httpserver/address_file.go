@@ -1,4 +1,4 @@
-package broker
+package httpserver
 
 import (
 	"errors"
@@ -18,28 +18,28 @@ const httpFile = "http.address"
 const maxAddressBytes = 512
 
 // writeHTTPFile writes httpFile, or removes a stale one. A failure is not fatal.
-func (b *Broker) writeHTTPFile() {
-	d := b.listeners.First(config.HTTP)
+func (s *Server) writeHTTPFile() {
+	d := s.listeners.First(config.HTTP)
 	if d == nil {
-		b.removeHTTPFile()
+		s.removeHTTPFile()
 		return
 	}
-	f, err := b.opts.FS.Create(path.Join(b.opts.DataDir, httpFile))
+	f, err := s.opts.FS.Create(path.Join(s.opts.DataDir, httpFile))
 	if err == nil {
 		_, err = f.WriteAt([]byte(d.LocalURL(d.BoundPort())+"\n"), 0)
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
-		b.log.Warn("cannot write the HTTP address file; duolog health will need --http", "err", err)
+		s.log.Warn("cannot write the HTTP address file; duolog health will need --http", "err", err)
 	}
 }
 
-func (b *Broker) removeHTTPFile() {
-	_ = b.opts.FS.Remove(path.Join(b.opts.DataDir, httpFile)) // a stale file is harmless
+func (s *Server) removeHTTPFile() {
+	_ = s.opts.FS.Remove(path.Join(s.opts.DataDir, httpFile)) // a stale file is harmless
 }
 
-// HTTPAddress returns the HTTP address recorded by the node that runs in a data directory.
-func HTTPAddress(fs vfs.FS, dir string) (string, bool) {
+// Address returns the HTTP address recorded by the node that runs in a data directory.
+func Address(fs vfs.FS, dir string) (string, bool) {
 	text, err := vfs.ReadFile(fs, path.Join(dir, httpFile), maxAddressBytes)
 	if err != nil {
 		return "", false
