@@ -40,7 +40,7 @@ func (f *Front) deleteRecords(ctx context.Context, r *kafka.Request) (kafka.Resp
 		}
 	}
 	for store, t := range trims {
-		t.run(ctx, store)
+		t.run(ctx, store.Queues())
 	}
 	return resp, nil
 }
@@ -81,8 +81,8 @@ func (f *Front) planTrim(img *image.Image, topic *image.Topic, err error,
 	t.results = append(t.results, out)
 }
 
-func (t *trims) run(ctx context.Context, store *rocketcore.Store) {
-	for i, trimmed := range store.Queues().TrimAll(ctx, t.requests) {
+func (t *trims) run(ctx context.Context, queues *rocketcore.Queues) {
+	for i, trimmed := range queues.TrimAll(ctx, t.requests) {
 		setTrimResult(t.results[i], trimmed)
 	}
 }

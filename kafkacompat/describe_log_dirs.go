@@ -103,7 +103,7 @@ func (f *Front) addSizes(
 			}).AddTo(&p.UnknownTags)
 		}
 		if compacted {
-			addCompaction(&p, store, message.Queue{Topic: topic.ID, Number: number})
+			addCompaction(&p, store.Compactor(), message.Queue{Topic: topic.ID, Number: number})
 		}
 		out.Partitions = append(out.Partitions, p)
 	}
@@ -113,8 +113,8 @@ func (f *Front) addSizes(
 }
 
 // addCompaction adds the partition's local compaction progress as a tagged field, for the duolog CLI.
-func addCompaction(p *kmsg.DescribeLogDirsResponseDirTopicPartition, store *rocketcore.Store, q message.Queue) {
-	c, err := store.Compactor().Progress(q)
+func addCompaction(p *kmsg.DescribeLogDirsResponseDirTopicPartition, compactor *rocketcore.Compactor, q message.Queue) {
+	c, err := compactor.Progress(q)
 	if err != nil {
 		return // the partition is being deleted
 	}

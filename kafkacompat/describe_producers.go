@@ -54,14 +54,14 @@ func (f *Front) describeProducers(_ context.Context, r *kafka.Request) (kafka.Re
 		}
 	}
 	for store, parts := range requested {
-		fillProducers(store, parts)
+		fillProducers(store.Queues(), parts)
 	}
 	return resp, nil
 }
 
 // fillProducers scans a shard's producers once for all requested partitions.
-func fillProducers(store *rocketcore.Store, parts map[message.Queue]*kmsg.DescribeProducersResponseTopicPartition) {
-	for q, producers := range store.Queues().Producers(slices.Collect(maps.Keys(parts))) {
+func fillProducers(source *rocketcore.Queues, parts map[message.Queue]*kmsg.DescribeProducersResponseTopicPartition) {
+	for q, producers := range source.Producers(slices.Collect(maps.Keys(parts))) {
 		part := parts[q]
 		for _, p := range producers {
 			out := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()

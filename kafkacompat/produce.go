@@ -253,7 +253,7 @@ func (f *Front) finishAppend(
 		}
 	}
 	if errors.Is(err, rocketcore.ErrMoving) { // the response can then name the next leader
-		route.AwaitHandover(ctx, a.partition.store, a.partition.queue)
+		route.AwaitHandover(ctx, a.partition.store.Moves(), a.partition.queue)
 	}
 	f.logAppendError(r, a, part.Partition, err)
 	part.ErrorCode = codeForVersion(r.Version, storageErrorInProduce, codeOf(err))

@@ -23,8 +23,8 @@ func lateKey(q message.Queue) string {
 }
 
 // lateOffset returns the next offset to read from the source of a promoted partition.
-func lateOffset(store *rocketcore.Store, q message.Queue, p *image.MirrorPartition) int64 {
-	if value, ok := store.Records().Get(lateKey(q)); ok && len(value) == 8 {
+func lateOffset(stored *rocketcore.Records, q message.Queue, p *image.MirrorPartition) int64 {
+	if value, ok := stored.Get(lateKey(q)); ok && len(value) == 8 {
 		return int64(binary.LittleEndian.Uint64(value))
 	}
 	return p.End
@@ -75,10 +75,10 @@ const lateRecordsPerChange = 1000
 
 // dropLateRecords deletes the records of topics that are no longer followed. After a failure they stay until the next
 // change of a mirror.
-func (s *Service) dropLateRecords(ctx context.Context, store *rocketcore.Store) {
+func (s *Service) dropLateRecords(ctx context.Context, stored *rocketcore.Records) {
 	obsolete := func() (keys []string) {
 		img := s.Image()
-		_ = store.Records().Each(records.MirrorLate, func(key string, _ []byte) error { // the function never fails
+		_ = stored.Each(records.MirrorLate, func(key string, _ []byte) error { // the function never fails
 			encoded, _, _ := strings.Cut(key[len(records.MirrorLate):], "/")
 			id, _ := image.ParseUUID(encoded)
 			if topic, ok := img.TopicByID(id); ok {
@@ -101,7 +101,7 @@ func (s *Service) dropLateRecords(ctx context.Context, store *rocketcore.Store) 
 		for _, key := range keys[:min(len(keys), lateRecordsPerChange)] {
 			change.Delete(key)
 		}
-		if store.Records().Write(ctx, change) != nil {
+		if stored.Write(ctx, change) != nil {
 			return
 		}
 	}

@@ -136,7 +136,7 @@ func (s *Service) lead(ctx context.Context, term leader.Term) {
 					tasks[key] = start(ctx, run)
 				}
 			}
-			s.dropLateRecords(ctx, store)
+			s.dropLateRecords(ctx, store.Records())
 			s.reverse.Clean(ctx, store)
 		}
 		last = img

@@ -59,7 +59,7 @@ func (p *partition) begin(ctx context.Context) (err error) {
 		Queue: source.Queue{Broker: p.placed.Broker, Number: p.placed.Queue},
 	}
 	if p.job == trailing {
-		p.cursor.Offset = lateOffset(store, p.queue, p.placed)
+		p.cursor.Offset = lateOffset(store.Records(), p.queue, p.placed)
 		return nil
 	}
 	if p.writer, err = store.Mirrors().Writer(p.queue, Generation); err != nil {

@@ -59,7 +59,7 @@ func (s *Service) serveProgress(ctx context.Context, from rpc.Origin, r *mirrorR
 				Open: state.Active && bounds.Stable < bounds.End, Writable: !state.Active, Start: int64(bounds.Start),
 			}
 			if placed.Stopped {
-				p.Copied = lateOffset(store, q, placed)
+				p.Copied = lateOffset(store.Records(), q, placed)
 			}
 			if found, ok := s.readers.Load(q); ok {
 				reader := found.(*partition)

@@ -48,7 +48,7 @@ func (s *Collector) countDue(ctx context.Context, q DueQuery, topics []string) (
 		if len(topics) > 0 && len(queues) == 0 {
 			continue
 		}
-		counts, err := q.count(ctx, store, queues)
+		counts, err := q.count(ctx, store.Timers(), queues)
 		if err != nil {
 			return nil, err
 		}
@@ -57,11 +57,11 @@ func (s *Collector) countDue(ctx context.Context, q DueQuery, topics []string) (
 	return all, nil
 }
 
-func (q DueQuery) count(ctx context.Context, store *rocketcore.Store, queues []message.Queue) (DueCounts, error) {
+func (q DueQuery) count(ctx context.Context, timers *rocketcore.Timers, queues []message.Queue) (DueCounts, error) {
 	counts := make([]int64, q.Buckets)
 	o := rocketcore.DelayedOptions{Queues: queues, Until: q.From + q.Step*int64(q.Buckets) - 1}
 	for seen := 0; seen < maxCountedDelayed; {
-		list, err := store.Timers().List(ctx, o)
+		list, err := timers.List(ctx, o)
 		if err != nil || len(list) == 0 {
 			return DueCounts{Counts: counts}, err
 		}

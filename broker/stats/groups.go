@@ -46,7 +46,8 @@ func (s *Collector) groupStats() (all []GroupStats) {
 		c.committed = c.committed[:0] // partitions are not reported
 		at[l.Group] = len(all)
 		g := GroupStats{
-			Name: l.Group, Type: groupType(&l, store), State: l.State.String(), Members: l.Members + l.Consumers,
+			Name: l.Group, Type: groupType(&l, store.Offsets()), State: l.State.String(),
+			Members: l.Members + l.Consumers,
 		}
 		if l.Consumers > 1 {
 			g.Conflicts = s.registry.ConflictingTopics(l.Group)
@@ -67,7 +68,7 @@ func (s *Collector) Subscriptions(group string) []clients.Subscription {
 	return s.registry.Subscriptions(group)
 }
 
-func groupType(l *group.Listed, store *rocketcore.Store) string {
+func groupType(l *group.Listed, committed *rocketcore.Offsets) string {
 	switch {
 	case l.Share:
 		return "share"
@@ -75,7 +76,7 @@ func groupType(l *group.Listed, store *rocketcore.Store) string {
 		return "consumer"
 	case l.ProtocolType != "":
 		return "classic"
-	case slices.ContainsFunc(store.Offsets().OfGroup(l.Group), func(o rocketcore.CommittedOffset) bool {
+	case slices.ContainsFunc(committed.OfGroup(l.Group), func(o rocketcore.CommittedOffset) bool {
 		return o.Metadata == rocketcore.LeaseMetadata
 	}):
 		return "pop"

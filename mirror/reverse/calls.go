@@ -146,7 +146,7 @@ func (s *Service) serveGroups(ctx context.Context, from rpc.Origin, topics *[]im
 	}
 	for _, name := range store.Offsets().GroupsWithState() {
 		g := localGroup{Name: name}
-		for _, c := range offsets.Positions(img, store, name) {
+		for _, c := range offsets.Positions(img, store.Offsets(), name) {
 			if !wanted[image.UUID(c.Queue.Topic)] || c.Offset < 0 {
 				continue
 			}

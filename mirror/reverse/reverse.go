@@ -164,10 +164,10 @@ func (s *Service) Copy(ctx context.Context, m *image.Mirror, shard image.ShardID
 func (s *Service) Clean(ctx context.Context, store *rocketcore.Store) {
 	ctx, cancel := s.WithMetadataWait(ctx)
 	defer cancel()
-	if len(s.obsolete(store)) == 0 || s.Barrier(ctx) != nil { // this node may not know the reversal yet
+	if len(s.obsolete(store.Records())) == 0 || s.Barrier(ctx) != nil { // this node may not know the reversal yet
 		return
 	}
-	for key, q := range s.obsolete(store) {
+	for key, q := range s.obsolete(store.Records()) {
 		if store.Mirrors().IsFrozen(q) && store.Mirrors().SetFrozen(ctx, q, false) != nil {
 			return
 		}
@@ -180,9 +180,9 @@ func (s *Service) Clean(ctx context.Context, store *rocketcore.Store) {
 }
 
 // obsolete returns the queues of the ledgers that no reversal uses, by key.
-func (s *Service) obsolete(store *rocketcore.Store) map[string]message.Queue {
+func (s *Service) obsolete(stored *rocketcore.Records) map[string]message.Queue {
 	img, queues := s.Image(), map[string]message.Queue{}
-	_ = store.Records().Each(records.MirrorLedger, func(key string, _ []byte) error { // the function never fails
+	_ = stored.Each(records.MirrorLedger, func(key string, _ []byte) error { // the function never fails
 		mirrorID, rest, _ := strings.Cut(key[len(records.MirrorLedger):], "/")
 		topicID, number, _ := strings.Cut(rest, "/")
 		id, _ := image.ParseUUID(topicID)

@@ -35,8 +35,8 @@ func memberKey(o Owner, group string) string {
 	return fmt.Sprintf("%s%016x/%04x/%s%s", records.MQTTMember, o.ID, len(o.Client), o.Client, group)
 }
 
-func storedStarts(store *rocketcore.Store, group string) (starts Positions) {
-	if record, ok := store.Records().Get(records.MQTTShare + group); ok {
+func storedStarts(stored *rocketcore.Records, group string) (starts Positions) {
+	if record, ok := stored.Get(records.MQTTShare + group); ok {
 		_ = json.Unmarshal(record, &starts) // without them, the next member's join stores new ones
 	}
 	return starts
@@ -47,7 +47,7 @@ func (r *round) startsOf(group string) Positions {
 	if starts, changed := r.starts[group]; changed {
 		return starts
 	}
-	return storedStarts(r.store, group)
+	return storedStarts(r.store.Records(), group)
 }
 
 func (r *round) setStarts(group string, starts Positions) {
@@ -120,7 +120,7 @@ func (r *round) disown(key string) {
 func (l *shardLeader) forgetGroup(group string, starts Positions) {
 	l.forgetBaselines(group, starts)
 	// Members settle their last leases meanwhile.
-	if !Sleep(l.ctx, LeaseTime) || storedStarts(l.store, group) != nil {
+	if !Sleep(l.ctx, LeaseTime) || storedStarts(l.store.Records(), group) != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, callTimeout)
@@ -210,7 +210,7 @@ type member struct {
 
 func (m *member) Sources(ctx context.Context) ([]*lease.Source, error) {
 	var joined bool
-	m.start, joined = storedStarts(m.source.Store, m.request.Group).Of(m.request.Queue)
+	m.start, joined = storedStarts(m.source.Store.Records(), m.request.Group).Of(m.request.Queue)
 	if !joined {
 		return nil, fault.New(fault.NotFound, "the shared subscription has no members")
 	}

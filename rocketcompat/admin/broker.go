@@ -47,7 +47,7 @@ func TimerMetrics(r *handler.Request) *remoting.Command {
 		return r.Fail(err)
 	}
 	waiting := map[image.UUID]int64{}
-	for _, s := range delayedQueues(store) {
+	for _, s := range delayedQueues(store.Queues()) {
 		waiting[image.UUID(s.Queue.Topic)] += s.Delayed
 	}
 	m, view := remoting.TimerMetrics{Topics: map[string]remoting.TimerMetric{}}, r.View()
@@ -62,8 +62,8 @@ func TimerMetrics(r *handler.Request) *remoting.Command {
 }
 
 // delayedQueues returns the queues of a shard that have pending delayed messages.
-func delayedQueues(store *rocketcore.Store) (sizes []rocketcore.Size) {
-	store.Queues().EachSize(func(s rocketcore.Size) {
+func delayedQueues(queues *rocketcore.Queues) (sizes []rocketcore.Size) {
+	queues.EachSize(func(s rocketcore.Size) {
 		if s.Delayed > 0 {
 			sizes = append(sizes, s)
 		}

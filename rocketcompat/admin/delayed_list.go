@@ -79,7 +79,7 @@ func ListDelayed(ctx context.Context, r *handler.Request) *remoting.Command {
 
 // readableDelayed returns the queues that have delayed batches and that the user may read, and the number of batches.
 func readableDelayed(r *handler.Request, img *image.Image, store *rocketcore.Store) (queues []message.Queue, n int64) {
-	for _, s := range delayedQueues(store) {
+	for _, s := range delayedQueues(store.Queues()) {
 		if canRead(r, img, s.Queue) {
 			queues, n = append(queues, s.Queue), n+s.Delayed
 		}
@@ -192,7 +192,7 @@ func deliverNamed(
 	if err != nil || found == nil {
 		return 0, err
 	}
-	return deliverNow(ctx, store, *found)
+	return deliverNow(ctx, store.Timers(), *found)
 }
 
 // deliverAll delivers all delayed messages of the queues. Messages that arrive during the call have later positions,
@@ -207,7 +207,7 @@ func deliverAll(ctx context.Context, store *rocketcore.Store, queues []message.Q
 		if err != nil || len(list) == 0 {
 			return sum, err
 		}
-		n, err := deliverNow(ctx, store, list...)
+		n, err := deliverNow(ctx, store.Timers(), list...)
 		sum += n
 		if err != nil {
 			return sum, err
@@ -216,8 +216,8 @@ func deliverAll(ctx context.Context, store *rocketcore.Store, queues []message.Q
 	}
 }
 
-func deliverNow(ctx context.Context, store *rocketcore.Store, list ...rocketcore.Delayed) (sum int, err error) {
-	outcomes, err := store.Timers().DeliverNow(ctx, list...)
+func deliverNow(ctx context.Context, timers *rocketcore.Timers, list ...rocketcore.Delayed) (sum int, err error) {
+	outcomes, err := timers.DeliverNow(ctx, list...)
 	for i, o := range outcomes {
 		if o == rocketcore.Recalled {
 			sum += list[i].Records

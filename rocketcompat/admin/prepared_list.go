@@ -45,7 +45,7 @@ func ListPrepared(ctx context.Context, r *handler.Request) *remoting.Command {
 		page = maxPreparedPage
 	}
 	list := &remoting.PreparedList{Messages: []remoting.PreparedMessage{}}
-	found := readablePrepared(r, img, store, from, page)
+	found := readablePrepared(r, img, store.HalfMessages(), from, page)
 	for _, h := range found {
 		if group != "" && h.Group != group {
 			continue
@@ -72,10 +72,10 @@ func ListPrepared(ctx context.Context, r *handler.Request) *remoting.Command {
 
 // readablePrepared returns a page of the half messages that the user may read, so that its cursor reveals no others.
 func readablePrepared(
-	r *handler.Request, img *image.Image, store *rocketcore.Store, after message.Position, limit int,
+	r *handler.Request, img *image.Image, halves *rocketcore.HalfMessages, after message.Position, limit int,
 ) (found []rocketcore.PreparedMessage) {
 	for {
-		some := store.HalfMessages().List(after, maxPreparedPage)
+		some := halves.List(after, maxPreparedPage)
 		for _, h := range some {
 			after = h.Position
 			if len(found) < limit && canRead(r, img, h.Key) {
@@ -120,7 +120,7 @@ func ResumeChecks(ctx context.Context, r *handler.Request) *remoting.Command {
 			return r.Fail(r.Node.Guard.AuthorizeFound(&r.Caller, image.Write, t.Name))
 		}
 	}
-	m, err := delivery.First(store, &found)
+	m, err := delivery.First(store.Decoder(), &found)
 	if err != nil {
 		return r.Fail(err)
 	}

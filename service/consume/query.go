@@ -244,13 +244,13 @@ func (s *Service) View(ctx context.Context, v *View) (delivery.Message, error) {
 			topic = t.Name
 		}
 	}
-	m, err := s.viewed(ctx, store, t, topic, &found, ordinal, s.guard.Copies(&v.Caller, t), missing)
+	m, err := s.viewed(ctx, store.Decoder(), t, topic, &found, ordinal, s.guard.Copies(&v.Caller, t), missing)
 	budget.Settle(sizeOf(&m))
 	return m, err
 }
 
 func (s *Service) viewed(
-	ctx context.Context, store *rocketcore.Store, t *image.Topic, name string, found *rocketcore.Found, ordinal int,
+	ctx context.Context, decoder *rocketcore.Decoder, t *image.Topic, name string, found *rocketcore.Found, ordinal int,
 	copies *access.Copies, missing error,
 ) (delivery.Message, error) {
 	attributes, err := delivery.AttributesOf(found)
@@ -259,7 +259,7 @@ func (s *Service) viewed(
 	}
 	out, err := delivery.Message{}, missing
 	wanted := found.BaseOffset + message.Offset(ordinal)
-	reading := store.Decoder().EachRecord(ctx, found, wanted, func(r *message.Record, lasting bool) bool {
+	reading := decoder.EachRecord(ctx, found, wanted, func(r *message.Record, lasting bool) bool {
 		own := *r
 		if !lasting {
 			own = r.Clone()

@@ -20,7 +20,7 @@ import (
 func (c *Service) Positions(img *image.Image, host *group.Host, name string) []group.Progress {
 	storage := host.Storage().(groupStorage)
 	var all []group.Progress
-	for _, p := range offsets.Positions(img, storage.store, name) {
+	for _, p := range offsets.Positions(img, storage.store.Offsets(), name) {
 		all = append(all, storedProgress(p))
 	}
 	return storage.withOld(name, all)
@@ -35,7 +35,7 @@ func (c *Service) Position(host *group.Host, name string, q message.Queue) (grou
 	if p, ok := storage.Progress(name, q); ok {
 		return p, true
 	}
-	p, ok := offsets.Position(storage.store, name, q)
+	p, ok := offsets.Position(storage.store.Offsets(), name, q)
 	return storedProgress(p), ok
 }
 

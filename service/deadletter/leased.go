@@ -58,7 +58,8 @@ func (d *Service) moveOne(ctx context.Context, q *Source, s *rocketcore.Exhauste
 		group: q.Group, endpoint: q.Endpoint, shard: q.Shard, broker: q.Home().Name,
 		settings: route.GroupSettings(img, q.Group, q.Home().Name), level: -1, limit: -1,
 	}
-	if err := d.copyFailed(img, c, q.Store, found, int(s.Offset-found.BaseOffset), q.Called, nil); err != nil {
+	ordinal := int(s.Offset - found.BaseOffset)
+	if err := d.copyFailed(img, c, q.Store.Decoder(), found, ordinal, q.Called, nil); err != nil {
 		return err
 	}
 	c.message.ReconsumeTimes += int32(s.DeliveryCount) - 1

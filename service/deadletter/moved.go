@@ -117,7 +117,7 @@ func (d *Service) serveByPosition(ctx context.Context, _ rpc.Origin, b *shardSen
 		return match{}, err
 	}
 	b.Topic = d.router.Resolve(img, b.Topic.Name)
-	m, err := matchRecord(img, b, store, &found, ordinal)
+	m, err := matchRecord(img, b, store.Decoder(), &found, ordinal)
 	if !m.Found || b.Probe {
 		return m, err
 	}
@@ -126,7 +126,7 @@ func (d *Service) serveByPosition(ctx context.Context, _ rpc.Origin, b *shardSen
 
 // matchRecord reports whether a record is the one that a send-back describes.
 func matchRecord(
-	img *image.Image, b *shardSendBack, store *rocketcore.Store, found *rocketcore.Found, ordinal int,
+	img *image.Image, b *shardSendBack, decoder *rocketcore.Decoder, found *rocketcore.Found, ordinal int,
 ) (match, error) {
 	at, ok := route.Locate(img, found.Queue)
 	if !ok || at.Shard.ID != b.Shard || !mayComeFrom(&b.SendBack, at.Topic) {
@@ -135,7 +135,7 @@ func matchRecord(
 	if b.MessageID == "" {
 		return match{Found: at.Home().Name == b.Broker}, nil
 	}
-	records, err := store.Decoder().Records(found)
+	records, err := decoder.Records(found)
 	i := slices.IndexFunc(records, func(r message.Record) bool { return int(r.OffsetDelta) == ordinal })
 	if err != nil || i < 0 {
 		return match{}, err

@@ -79,7 +79,7 @@ func (d *Service) sendBackFound(
 		c.broker = at.Home().Name
 	}
 	c.settings = route.GroupSettings(img, b.Group, c.broker)
-	if err := d.copyFailed(img, c, store, found, ordinal, b.Topic, copies); err != nil {
+	if err := d.copyFailed(img, c, store.Decoder(), found, ordinal, b.Topic, copies); err != nil {
 		return err
 	}
 	_, _, err := d.storeFailure(ctx, c)
@@ -88,12 +88,12 @@ func (d *Service) sendBackFound(
 
 // copyFailed builds the copy of one record of a batch. called is the consumer's name for its topic.
 func (d *Service) copyFailed(
-	img *image.Image, c *failure, store *rocketcore.Store, found *rocketcore.Found, ordinal int, called route.Resource,
-	copies *access.Copies,
+	img *image.Image, c *failure, decoder *rocketcore.Decoder, found *rocketcore.Found, ordinal int,
+	called route.Resource, copies *access.Copies,
 ) error {
 	at := found.Position + message.Position(ordinal)
 	position := int64(at)
-	records, err := store.Decoder().Records(found)
+	records, err := decoder.Records(found)
 	if err != nil {
 		return err
 	}

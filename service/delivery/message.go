@@ -98,8 +98,8 @@ func AttributesOf(found *rocketcore.Found) ([]message.Attributes, error) {
 }
 
 // First returns the first message of a batch, with its attributes.
-func First(store *rocketcore.Store, found *rocketcore.Found) (message.Message, error) {
-	records, err := store.Decoder().Records(found)
+func First(decoder *rocketcore.Decoder, found *rocketcore.Found) (message.Message, error) {
+	records, err := decoder.Records(found)
 	if err != nil {
 		return message.Message{}, err
 	}

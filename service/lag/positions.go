@@ -124,7 +124,7 @@ func (s *Service) Coordinated(img *image.Image, name string) []Position {
 	}
 	// On error, the coordinator is changing, and the offsets alone count.
 	m, _ := s.localMembers(name)
-	return positionsOf(img, name, offsets.Positions(img, store, name), m)
+	return positionsOf(img, name, offsets.Positions(img, store.Offsets(), name), m)
 }
 
 // Positions is Coordinated on any node. It includes every commit made before the call.

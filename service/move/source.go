@@ -193,7 +193,7 @@ func (s *Service) serveHidden(ctx context.Context, from rpc.Origin, r *hiddenReq
 		return out, err
 	}
 	if r.Prepared {
-		return preparedPage(ctx, src.store, r)
+		return preparedPage(ctx, src.store.HalfMessages(), r)
 	}
 	list, err := src.store.Timers().List(ctx, rocketcore.DelayedOptions{
 		Queues: []message.Queue{r.Queue}, From: r.DueFrom, Until: r.DueUntil, StoredAfter: r.StoredAfter,
@@ -220,8 +220,8 @@ func (s *Service) serveHidden(ctx context.Context, from rpc.Origin, r *hiddenReq
 
 const pageTimers = 1000
 
-func preparedPage(ctx context.Context, store *rocketcore.Store, r *hiddenRequest) (out hiddenPage, err error) {
-	for _, h := range store.HalfMessages().InQueue(r.Queue) {
+func preparedPage(ctx context.Context, halves *rocketcore.HalfMessages, r *hiddenRequest) (out hiddenPage, err error) {
+	for _, h := range halves.InQueue(r.Queue) {
 		if h.Position <= r.After.Position {
 			continue
 		}
@@ -229,7 +229,7 @@ func preparedPage(ctx context.Context, store *rocketcore.Store, r *hiddenRequest
 		if out.More {
 			break
 		}
-		f, err := store.HalfMessages().Read(ctx, h)
+		f, err := halves.Read(ctx, h)
 		if err != nil {
 			return out, err
 		}

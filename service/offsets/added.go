@@ -25,19 +25,19 @@ const AddedMetadata = "added"
 
 // Positions returns a group's committed offsets in a replica of its coordinator's shard, together with its positions
 // in added partitions, in order of queues.
-func Positions(img *image.Image, store *rocketcore.Store, group string) []rocketcore.CommittedOffset {
-	return withAdded(img, store.Offsets().OfGroup(group), store.Offsets().Baselines(group))
+func Positions(img *image.Image, committed *rocketcore.Offsets, group string) []rocketcore.CommittedOffset {
+	return withAdded(img, committed.OfGroup(group), committed.Baselines(group))
 }
 
 // Position is Positions for one queue, which the image need not know yet.
-func Position(store *rocketcore.Store, group string, q message.Queue) (rocketcore.CommittedOffset, bool) {
+func Position(committed *rocketcore.Offsets, group string, q message.Queue) (rocketcore.CommittedOffset, bool) {
 	if q.Number < 0 {
 		return rocketcore.CommittedOffset{}, false
 	}
-	if stored, ok := store.Offsets().Get(group, q); ok {
+	if stored, ok := committed.Get(group, q); ok {
 		return stored, true
 	}
-	baseline, ok := store.Offsets().Get(group, rocketcore.BaselineQueue(q.Topic))
+	baseline, ok := committed.Get(group, rocketcore.BaselineQueue(q.Topic))
 	return addedPosition(q, &baseline), ok && message.Offset(q.Number) >= baseline.Offset
 }
 

@@ -164,7 +164,7 @@ func (o Store) One(ctx context.Context, group string, q message.Queue) (found *O
 			return err
 		}
 		return o.read(ctx, func() {
-			if p, ok := Position(o.local, group, q); ok {
+			if p, ok := Position(o.local.Offsets(), group, q); ok {
 				found = new(offsetOf(&p))
 			}
 		})

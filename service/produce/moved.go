@@ -140,7 +140,7 @@ func (p *Service) serveEndByID(ctx context.Context, at *route.Queue, d movedDeci
 		if err != nil {
 			return false, err
 		}
-		m, err := delivery.First(at.Store, &batch)
+		m, err := delivery.First(at.Store.Decoder(), &batch)
 		if err != nil {
 			return false, err
 		}

@@ -92,7 +92,7 @@ func (p *Service) checkDue(
 ) error {
 	enough := func(h rocketcore.PreparedMessage) bool { return h.Checks >= p.env.Options().TransactionChecks }
 	if slices.ContainsFunc(due, enough) {
-		if err := p.discard(ctx, s, store, due); err != nil {
+		if err := p.discard(ctx, s, store.HalfMessages(), due); err != nil {
 			return err
 		}
 		due = slices.DeleteFunc(due, enough)
@@ -107,7 +107,7 @@ func (p *Service) checkDue(
 // discard moves prepared messages that have reached the check limit to the discard topic, where operators can find
 // them.
 func (p *Service) discard(
-	ctx context.Context, s *image.Shard, store *rocketcore.Store, due []rocketcore.PreparedMessage,
+	ctx context.Context, s *image.Shard, halves *rocketcore.HalfMessages, due []rocketcore.PreparedMessage,
 ) error {
 	t, err := topics.EnsureInternal(ctx, p.router, route.DiscardTopic, 1)
 	if err == nil {
@@ -125,7 +125,7 @@ func (p *Service) discard(
 		if h.Checks < p.env.Options().TransactionChecks {
 			continue
 		}
-		switch err := store.HalfMessages().Decide(ctx, h.Position, rocketcore.OutcomeDiscard, on[0]); {
+		switch err := halves.Decide(ctx, h.Position, rocketcore.OutcomeDiscard, on[0]); {
 		case IsDecided(err): // the producer decided in the meantime
 		case err != nil:
 			return err
@@ -189,7 +189,7 @@ func (p *Service) ReadPrepared(
 	if !ok {
 		return delivery.Message{}, rocketcore.ErrNotPrepared // the topic is being deleted
 	}
-	m, err := delivery.First(store, &found)
+	m, err := delivery.First(store.Decoder(), &found)
 	if err != nil {
 		return delivery.Message{}, err
 	}

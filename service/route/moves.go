@@ -20,11 +20,11 @@ const HandoverWait = time.Second
 
 // AwaitHandover waits briefly until a queue is neither sealed nor installing in a store. A request that was rejected
 // with rocketcore.ErrMoving can then be retried or redirected at once, where the client would back off.
-func AwaitHandover(ctx context.Context, store *rocketcore.Store, q message.Queue) {
+func AwaitHandover(ctx context.Context, moves *rocketcore.Moves, q message.Queue) {
 	defer worktime.Pause(ctx).Resume()
 	ctx, cancel := context.WithTimeout(ctx, HandoverWait)
 	defer cancel()
-	store.Moves().AwaitHandover(ctx, q)
+	moves.AwaitHandover(ctx, q)
 }
 
 // AwaitArrival waits briefly if this node is about to take over a partition from another node. The former leader may
@@ -39,7 +39,7 @@ func (r *Router) AwaitArrival(ctx context.Context, img *image.Image, t *image.To
 		shard = target
 	}
 	if store, ok := r.Store(shard.ID); ok && r.Leads(shard) && store.Moves().Of(q).Phase == rocketcore.Installing {
-		AwaitHandover(ctx, store, q)
+		AwaitHandover(ctx, store.Moves(), q)
 	}
 }
 
