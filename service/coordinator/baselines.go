@@ -83,7 +83,7 @@ func (c *Service) sweepBaselines(ctx context.Context, h *shardHosts) error {
 	term, _ := h.groups.Storage().Leadership()
 	change, steps := rocketcore.NewChange(term), 0
 	for i, name := range names {
-		steps += c.sweepGroup(change, h.store, name, subscriptions[name])
+		steps += c.sweepGroup(change, h.store.Offsets(), name, subscriptions[name])
 		if steps == 0 || steps < baselinesPerChange && i < len(names)-1 {
 			continue
 		}
@@ -97,7 +97,7 @@ func (c *Service) sweepBaselines(ctx context.Context, h *shardHosts) error {
 
 // sweepGroup adds the updates of one group's baselines to a change, and returns their number.
 func (c *Service) sweepGroup(
-	change *rocketcore.Change, store *rocketcore.Store, name string, subscribed []string,
+	change *rocketcore.Change, stored *rocketcore.Offsets, name string, subscribed []string,
 ) (steps int) {
 	if route.ToolGroups[name] {
 		return 0
@@ -107,11 +107,11 @@ func (c *Service) sweepGroup(
 	for _, t := range topicsNamed(img, subscribed) {
 		committed[t] = false
 	}
-	for _, p := range store.Offsets().OfGroup(name) {
+	for _, p := range stored.OfGroup(name) {
 		committed[p.Queue.Topic] = true
 	}
 	expiry := c.env.Now().Add(-c.env.Options().Groups.OffsetRetention).UnixMilli()
-	for _, baseline := range store.Offsets().Baselines(name) {
+	for _, baseline := range stored.Baselines(name) {
 		hasOffsets, consumed := committed[baseline.Queue.Topic]
 		if hasOffsets {
 			delete(committed, baseline.Queue.Topic)

@@ -93,7 +93,10 @@ func (c *Service) moveSlots(ctx context.Context, term leader.Term) {
 			if _, busy := running.LoadOrStore(batch, nil); busy {
 				continue
 			}
-			m := &slotMove{Service: c, slotBatch: batch, store: term.Store, count: int32(img.SlotCount()), slots: slots}
+			m := &slotMove{
+				Service: c, slotBatch: batch, local: term.Store.Slots(), count: int32(img.SlotCount()),
+				slots: slots,
+			}
 			attempts.Go(func() {
 				defer running.Delete(batch)
 				m.run(ctx)
@@ -119,7 +122,7 @@ func (c *Service) moveSlots(ctx context.Context, term leader.Term) {
 type slotMove struct {
 	*Service
 	slotBatch
-	store *rocketcore.Store
+	local *rocketcore.Slots // of the shard that this node leads
 	count int32
 	slots []rocketcore.SlotEpoch
 }
@@ -148,7 +151,7 @@ func (m *slotMove) copy(ctx context.Context) error {
 	began, bytes := m.env.Now(), 0
 	var imports []*rocketcore.SlotChange
 	if err := m.step(ctx, "seal", func(ctx context.Context) (err error) {
-		imports, err = m.store.Slots().Seal(ctx, m.count, m.slots)
+		imports, err = m.local.Seal(ctx, m.count, m.slots)
 		return err
 	}); err != nil {
 		return err
@@ -181,7 +184,7 @@ func (m *slotMove) cancel(ctx context.Context, cause error) error {
 // finish opens the slots in their shard, and deletes the other shard's copy.
 func (m *slotMove) finish(ctx context.Context) error {
 	if err := m.step(ctx, "open", func(ctx context.Context) error {
-		return m.store.Slots().Change(ctx, m.change(rocketcore.OpenSlots))
+		return m.local.Change(ctx, m.change(rocketcore.OpenSlots))
 	}); err != nil {
 		return err
 	}
