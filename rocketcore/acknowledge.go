@@ -39,7 +39,7 @@ func (ls *Leases) Acknowledge(
 
 // Move atomically appends a copy of a record to another queue of the shard, such as a dead-letter queue, and
 // acknowledges the group's lease. ErrNotLeased means that a member holds the record or that it is already acknowledged.
-// Other errors are those of Append.
+// Other errors are those of Store.Append.
 func (ls *Leases) Move(
 	ctx context.Context, group string, q message.Queue, at message.Offset, to *Append,
 ) (Appended, error) {

@@ -96,7 +96,7 @@ type Acquired struct {
 	Until   int64                // lease expiry, by Store.Now
 	// Acknowledged is the offset below which all records are acknowledged: the group's committed offset in the queue.
 	Acknowledged message.Offset
-	// Exhausted lists records that reached the delivery limit or were rejected. The caller must move (MoveLeased) or
+	// Exhausted lists records that reached the delivery limit or were rejected. The caller must move (Leases.Move) or
 	// acknowledge them.
 	Exhausted []ExhaustedRecord
 	// Left is the approximate number of records after those that were scanned.
@@ -139,13 +139,14 @@ func (ls *Leases) Acquire(ctx context.Context, a *Acquisition) (*PendingAcquisit
 		release()
 		return nil, fmt.Errorf("acquire records of queue %s: %w", a.Queue, err)
 	}
-	if g.cmd.To == g.cmd.From && len(g.cmd.Again) == 0 && len(g.cmd.Gone) == 0 {
+	unchanged := g.cmd.To == g.cmd.From && len(g.cmd.Again) == 0 && len(g.cmd.Gone) == 0
+	if unchanged {
 		release()
 		return &PendingAcquisition{out: g.out}, nil
 	}
 	name := holderName{key: state.OffsetKey{Group: a.Group, Queue: a.Queue}, holder: a.Holder, member: a.Member}
-	return &PendingAcquisition{ticket: ls.log.propose(state.Propose(&g.cmd)), out: g.out, release: release, leases: ls,
-		name: name}, nil
+	ticket := ls.log.propose(state.Propose(&g.cmd))
+	return &PendingAcquisition{ticket: ticket, out: g.out, release: release, leases: ls, name: name}, nil
 }
 
 // Proposed reports whether any records are to be acquired or skipped. If not, Wait returns immediately.
@@ -244,10 +245,11 @@ func (g *collector) redeliveries() (again []redelivery, fresh bool) {
 	g.cmd.To = q.Next
 	g.out.Acknowledged = leases.Acknowledged(q)
 	add := func(at message.Offset, l *state.Lease) {
-		again = append(again,
-			redelivery{at, int(l.Count), l.Free(now) && (l.Rejected || l.Count >= g.cmd.MaxDeliveries), l.Rejected})
+		exhausted := l.Free(now) && (l.Rejected || l.Count >= g.cmd.MaxDeliveries)
+		again = append(again, redelivery{at, int(l.Count), exhausted, l.Rejected})
 	}
-	if g.Attempt != 0 && (g.Ordered || g.Attempt == q.Attempt) {
+	mayBeRetry := g.Attempt != 0 && (g.Ordered || g.Attempt == q.Attempt)
+	if mayBeRetry {
 		for at, l := range leases.Of(q) {
 			if l.HeldBy(g.Attempt, now) {
 				// a retry is not a new delivery
@@ -302,7 +304,8 @@ func (g *collector) readAgain(l redelivery) error {
 				if f.offset(r) != l.at {
 					return false
 				}
-				if found = true; l.exhausted {
+				found = true
+				if l.exhausted {
 					g.addExhausted(l)
 					return false
 				}
@@ -339,7 +342,9 @@ func (g *collector) addExhausted(l redelivery) {
 
 func (g *collector) countTaken() {
 	g.taken++
-	g.full = g.taken+g.withheld >= state.MaxAcquired || g.taken >= g.Records && !g.Whole
+	commandFull := g.taken+g.withheld >= state.MaxAcquired
+	enough := g.taken >= g.Records && !g.Whole
+	g.full = commandFull || enough
 }
 
 // isolation returns the isolation level for reads.
@@ -426,7 +431,8 @@ func (g *collector) takeNew(got *ReadResult, from message.Offset, capacity *int)
 					next, g.full = at, true
 				case Withhold:
 					g.out.Withheld = true
-					if g.Ordered || g.withheld == maxWithheld || g.taken+g.withheld+1 >= state.MaxAcquired {
+					atLimit := g.withheld == maxWithheld || g.taken+g.withheld+1 >= state.MaxAcquired
+					if g.Ordered || atLimit {
 						next, g.full = at, true
 						return false
 					}

@@ -97,7 +97,9 @@ func (ad *admission) admit(q message.Queue, parts []Part, size int) error {
 	default:
 		return nil
 	}
-	if ad.admitToReserve() == nil && int64(size) <= disk.Workspace()/2 && ad.onlyTombstones(q, parts) {
+	// Tombstones may use the reserve, because they are the only way to free the space of a compacted queue.
+	fitsReserve := ad.admitToReserve() == nil && int64(size) <= disk.Workspace()/2
+	if fitsReserve && ad.onlyTombstones(q, parts) {
 		return nil
 	}
 	return err

@@ -11,7 +11,7 @@ import (
 // is committed and deleted like an offset in BaselineQueue, and the lowest commit wins. It ends with the group's last
 // offset in the topic, and deleting the offset of a later partition raises it past that partition.
 //
-// GroupOffsets, HasOffsets, Groups and GroupChanges ignore baselines. Nodes below feature level 14 do not know them.
+// OfGroup, Has, Groups and Records.Changes ignore baselines. Nodes below feature level 14 do not know them.
 
 // BaselineQueue returns the queue under which the baselines of a topic are stored.
 func BaselineQueue(topic message.TopicID) message.Queue {

@@ -36,8 +36,8 @@ func newDeferredCommits() *deferredCommits {
 }
 
 // CommitLater buffers an offset commit that needs no response. If the offset changed, it is stored within
-// Options.CommitInterval, batched with other commits; FlushOffsets stores it immediately. The commit is dropped if the
-// node loses leadership or crashes first, or if CommitOffsets would reject it.
+// Options.CommitInterval, batched with other commits; Flush stores it immediately. The commit is dropped if the
+// node loses leadership or crashes first, or if Commit would reject it.
 func (o *Offsets) CommitLater(group string, item CommittedOffset) {
 	if o.checkCommit(group, &item) != nil {
 		return
@@ -175,7 +175,8 @@ func newCoalesced(limit int) *coalescedCommits {
 func (l *coalescedCommits) put(c state.Commit) bool {
 	k := state.OffsetKey{Group: c.Group, Queue: c.Queue}
 	if old, ok := l.pending[k]; ok {
-		if yields(&c, old.Offset) || c.FromLeases && !old.FromLeases {
+		yieldsToClient := c.FromLeases && !old.FromLeases
+		if yields(&c, old.Offset) || yieldsToClient {
 			return len(l.pending) >= l.limit
 		}
 		c.Rewind = c.Rewind || old.Rewind

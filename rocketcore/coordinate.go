@@ -32,8 +32,8 @@ type Change struct {
 	err     error
 }
 
-// NewChange begins a change. term is the coordinator epoch in which the change was decided; see Slots.Epoch. If the
-// epoch differs when the change is applied, nothing is stored. 0 matches any epoch.
+// NewChange begins a change. term is the coordinator epoch in which the change was decided; see SlotView.Epoch. If
+// the epoch differs when the change is applied, nothing is stored. 0 matches any epoch.
 func NewChange(term uint64) *Change {
 	return &Change{body: state.AppendTerm(nil, term), term: term}
 }
@@ -110,7 +110,7 @@ func (c *Change) fail(err error) {
 }
 
 // Each yields the records that the change puts, and those that it deletes with a nil value. It exists for fakes of
-// Store.
+// Records.
 func (c *Change) Each(yield func(key string, value []byte)) error {
 	decided, err := state.DecodeCoordinate(c.body)
 	if err != nil {
@@ -135,12 +135,14 @@ func (r *Records) Write(ctx context.Context, c *Change) error {
 			r.options.Log.CommandBytes, ErrTooLarge)
 	}
 	// Offset commits arrive continuously, so they must not use up the reserve that deleting data needs.
-	if err := r.admission.admitToReserve(); err != nil && c.steps > 0 && len(c.commits) == c.steps {
+	onlyCommits := c.steps > 0 && len(c.commits) == c.steps
+	if err := r.admission.admitToReserve(); err != nil && onlyCommits {
 		return fmt.Errorf("commit offsets: %w", err)
 	}
 	r.deferred.drop(c.commits)
 	proposal := c.proposal()
-	t, err := r.log.propose(proposal), error(nil)
+	t := r.log.propose(proposal)
+	var err error
 	if c.term == 0 {
 		err = r.log.waitOrForward(ctx, t, proposal)
 	} else { // bound to a term: do not retry
@@ -177,7 +179,7 @@ type Coordination struct{ ticket *raftlog.Ticket }
 // Done is closed when the outcome is known. Calling Done flushes the change.
 func (c *Coordination) Done() <-chan struct{} { return c.ticket.Done() }
 
-// Err returns the outcome after Done is closed: nil or one of Coordinate's errors.
+// Err returns the outcome after Done is closed: nil or one of the errors of Records.Write.
 func (c *Coordination) Err() error {
 	_, err := c.ticket.Wait(context.Background())
 	return fromLog(err)

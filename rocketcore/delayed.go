@@ -67,7 +67,9 @@ func (t *Timers) List(ctx context.Context, o DelayedOptions) ([]Delayed, error) 
 		if at := message.Position(r.At); at <= o.StoredAfter || at > o.StoredUntil {
 			return g.Wants(r)
 		}
-		if _, ok := wanted[r.Queue]; !ok || o.IDHash != nil && r.IDHash != *o.IDHash || !t.machine.isPending(r.Key()) {
+		_, inQueue := wanted[r.Queue]
+		otherID := o.IDHash != nil && r.IDHash != *o.IDHash
+		if !inQueue || otherID || !t.machine.isPending(r.Key()) {
 			return g.Wants(r)
 		}
 		return g.Add(r)
@@ -135,7 +137,7 @@ func (t *Timers) Totals() (stored, delivered int64) {
 // DeliveredUntil returns the due time in ms up to which all batches were delivered, or 0 if none was.
 func (t *Timers) DeliveredUntil() int64 { return t.machine.timerFloor().Due }
 
-// Read reads a batch that Delayed listed. Its BaseOffset is -1. Errors: ErrNotFound if the batch was delivered
+// Read reads a batch that List returned. Its BaseOffset is -1. Errors: ErrNotFound if the batch was delivered
 // and then deleted, ErrCorrupt.
 func (t *Timers) Read(ctx context.Context, d Delayed) (Found, error) {
 	v, err := t.machine.view(d.Queue)
@@ -167,14 +169,14 @@ const (
 // recallsPerCommand keeps commands small.
 const recallsPerCommand = 1024
 
-// Recall cancels the delivery of batches that Delayed listed, unless they were already delivered. It returns one
+// Recall cancels the delivery of batches that List returned, unless they were already delivered. It returns one
 // outcome per batch.
 func (t *Timers) Recall(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
 	return t.recall(ctx, list, false)
 }
 
-// DeliverNow delivers batches that Delayed listed before they are due. The outcome Recalled means that this call
-// delivered the batch.
+// DeliverNow delivers batches that List returned before they are due. The outcome Recalled means that this
+// call delivered the batch.
 func (t *Timers) DeliverNow(ctx context.Context, list ...Delayed) ([]RecallOutcome, error) {
 	return t.recall(ctx, list, true)
 }

@@ -84,8 +84,8 @@ type PendingEnd struct {
 	ticket *raftlog.Ticket
 }
 
-// EndLater is an asynchronous EndTransaction bound to a coordinator epoch. It covers the given queues that
-// belong to this shard, up to the limit of one command, and returns nil if there are none. Like the CoordinateLater
+// EndLater is an asynchronous End bound to a coordinator epoch. It covers the given queues that
+// belong to this shard, up to the limit of one command, and returns nil if there are none. Like the Records.WriteLater
 // change that precedes it in the log, it is flushed when a caller waits for it.
 func (t *Transactions) EndLater(term uint64, end TransactionEnd, queues []message.Queue) *PendingEnd {
 	var here []message.Queue
@@ -156,7 +156,7 @@ type Verification = state.Verification
 // IsOpen reports whether a producer has an open transaction in a queue, to which its next transactional batch
 // belongs. If not, the caller must then query the coordinator and pass the result in Append.Verified, with checkedAt as
 // Verification.CheckedAt. A new leader first applies its log, because an earlier transaction end that was applied
-// afterwards would invalidate the verification. Errors are those of Barrier.
+// afterwards would invalidate the verification. Errors are those of Store.Barrier.
 func (t *Transactions) IsOpen(
 	ctx context.Context, q message.Queue, producer int64, epoch int16,
 ) (open bool, checkedAt uint64, err error) {

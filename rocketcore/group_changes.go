@@ -76,7 +76,7 @@ func (r *recentChanges) from(number int64, limit int) (found []GroupChange) {
 }
 
 // Changes returns at most limit group changes in order, starting at a number. The history is complete from the log
-// time since; for older changes, only the resulting state is available (GroupOffsets, States).
+// time since; for older changes, only the resulting state is available (Offsets.OfGroup, Each).
 func (r *Records) Changes(from int64, limit int) (changes []GroupChange, since int64) {
 	r.machine.mu.RLock()
 	defer r.machine.mu.RUnlock()
@@ -86,7 +86,7 @@ func (r *Records) Changes(from int64, limit int) (changes []GroupChange, since i
 // groupChanges is the pseudo queue ID under which waiters for group changes are registered.
 const groupChanges = math.MaxUint64
 
-// Watch is Watch for changes from a number on.
+// Watch is Store.Watch for changes from a number on.
 func (r *Records) Watch(w *Watch, changed notify.Signal, from int64) {
 	w.machine = r.machine
 	w.w.notify = changed

@@ -31,7 +31,8 @@ func (ls *Leases) nameHolder(fresh holderName) {
 	defer m.mu.RUnlock()
 	for range min(len(n.all), 2) {
 		old := n.all[0]
-		n.all[0], n.all = holderName{}, n.all[1:]
+		n.all[0] = holderName{}
+		n.all = n.all[1:]
 		q := m.state.LeasedQueues.Get(old.key)
 		for ; q != nil && len(old.records) > 0; old.records = old.records[1:] {
 			if l := m.state.Leases.Get(q, old.records[0].Offset); l != nil && l.Holder == old.holder {
@@ -54,7 +55,8 @@ type LeaseHolder struct {
 
 // Holders lists the holders of a group's first maxCounted unacknowledged records in a queue, in offset order.
 func (ls *Leases) Holders(group string, queue message.Queue) (holders []LeaseHolder) {
-	k, names := state.OffsetKey{Group: group, Queue: queue}, map[uint64]string{}
+	k := state.OffsetKey{Group: group, Queue: queue}
+	names := map[uint64]string{}
 	ls.names.mu.Lock()
 	for i := range ls.names.all {
 		if h := &ls.names.all[i]; h.key == k {
@@ -80,8 +82,8 @@ func (ls *Leases) Holders(group string, queue message.Queue) (holders []LeaseHol
 		}
 		member := names[l.Holder]
 		if _, listed := indexes[member]; !listed {
-			indexes[member], holders = len(holders),
-				append(holders, LeaseHolder{Member: member, First: at, Since: l.Since})
+			indexes[member] = len(holders)
+			holders = append(holders, LeaseHolder{Member: member, First: at, Since: l.Since})
 		}
 		h := &holders[indexes[member]]
 		h.Records++

@@ -74,8 +74,8 @@ func (ls *Leases) watch(w *leaseWatch, changed notify.Signal, a *Acquisition) (d
 	w.watches = &ls.watches
 	ls.watches.add(w)
 	next := a.Begin
-	closed := false
-	waits := false // closed: no new records; waits: for an acknowledgement
+	closed := false // no new records can be acquired
+	waits := false  // an acknowledgement may unblock records
 	m, now := ls.machine, ls.log.now()
 	m.mu.RLock()
 	if q := m.state.LeasedQueues.Get(w.key); q != nil {
@@ -104,7 +104,8 @@ func (ls *Leases) watch(w *leaseWatch, changed notify.Signal, a *Acquisition) (d
 func (a *Acquisition) dueInOrder(leases *state.Leases, q *state.LeasedQueue, held *state.Held, now int64) int64 {
 	due := int64(math.MaxInt64)
 	for _, l := range leases.Of(q) {
-		if !l.Free(now) || !a.waitsForAll(held) && !held.Has(l.Key) {
+		blocked := l.Free(now) && (a.waitsForAll(held) || held.Has(l.Key))
+		if !blocked {
 			due = min(due, l.Until)
 		}
 	}

@@ -37,8 +37,7 @@ type LeaseProgress struct {
 	Acknowledged, Next message.Offset
 	InFlight           int
 	// Since is the last delivery time of the first unacknowledged record, and DeliveryCount is its delivery count; both
-	// are 0 if there is none. Waiting is the number of records available for redelivery; only ListLeaseProgress sets
-	// it.
+	// are 0 if there is none. Waiting is the number of records available for redelivery; only ListProgress sets it.
 	Since         int64
 	DeliveryCount int
 	Waiting       int

@@ -15,6 +15,9 @@ import (
 )
 
 // Mirrors controls the queues of a shard that copy another log.
+//
+// A mirror is a queue that copies another log with its offsets, and rejects all other writes with ErrReadOnly until it
+// is promoted. The queue's end is the only record of progress.
 type Mirrors struct {
 	machine   *machine
 	log       *commitLog
@@ -23,9 +26,6 @@ type Mirrors struct {
 
 // Mirrors returns the shard's mirrored queues.
 func (s *Store) Mirrors() *Mirrors { return s.mirrors }
-
-// A mirror is a queue that copies another log with its offsets, and rejects all other writes with ErrReadOnly until it
-// is promoted. The queue's end is the only record of progress.
 
 // Begin makes queues mirrors, creating those that do not exist. A repeated call has no effect. A higher
 // generation keeps the copied records and fences the writers of lower ones. The generation is not 0.

@@ -12,6 +12,10 @@ import (
 )
 
 // Moves holds the state of the queues that move into or out of a shard.
+//
+// A queue moves to another shard in the steps of docs/decisions/partition-moves.md. The engine stores each shard's part
+// in a move and enforces it; the caller decides the steps. The target copies records with a MirrorWriter whose
+// generation is the move's number.
 type Moves struct {
 	machine   *machine
 	log       *commitLog
@@ -20,10 +24,6 @@ type Moves struct {
 
 // Moves returns the moves of the shard's queues.
 func (s *Store) Moves() *Moves { return s.moves }
-
-// A queue moves to another shard in the steps of docs/decisions/partition-moves.md. The engine stores each shard's part
-// in a move and enforces it; the caller decides the steps. The target copies records with a MirrorWriter whose
-// generation is the move's number.
 
 // QueueMove is the state of a queue that is moving into or out of the shard. The zero value means that it is not.
 type QueueMove = state.QueueMove
@@ -34,7 +34,7 @@ const (
 	Incoming   = state.Incoming   // a mirror of the source
 	Installing = state.Installing // receives the last records and the state of a sealed source
 	Sealed     = state.Sealed     // rejects all changes with ErrMoving
-	Departed   = state.Departed   // deleted, and not opened again by OpenQueues
+	Departed   = state.Departed   // deleted, and not opened again by Queues.Open
 )
 
 // Of returns a queue's state in a move, as applied on this replica.

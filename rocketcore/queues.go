@@ -75,8 +75,10 @@ func (qs *Queues) TrimAll(ctx context.Context, wanted []TrimRequest) []TrimResul
 	var indexes []int // index in out of each element of trims
 	for i, w := range wanted {
 		t, ok, err := qs.planTrim(ctx, w, &out[i].Start)
-		if out[i].Err = err; ok && err == nil {
-			trims, indexes = append(trims, t), append(indexes, i)
+		out[i].Err = err
+		if ok && err == nil {
+			trims = append(trims, t)
+			indexes = append(indexes, i)
 		}
 	}
 	for len(trims) > 0 {

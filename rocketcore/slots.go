@@ -60,13 +60,13 @@ func (m *machine) publishSlots() {
 // View returns the current view of the shard's slots, as applied on this replica.
 func (s *Slots) View() *SlotView { return s.machine.slots.Load() }
 
-// CoordinatorEpoch is Leadership for the commands that are bound to a coordinator epoch.
+// CoordinatorEpoch is Store.Leadership for the commands that are bound to a coordinator epoch.
 func (s *Slots) CoordinatorEpoch() (epoch uint64, leads bool) {
 	term, leads := s.log.leadership()
 	return s.View().Epoch(term), leads
 }
 
-// Lead is Lead for a coordinator of the slots in a view. f gets the coordinator epoch, and LeadSlots also returns
+// Lead is Store.Lead for a coordinator of the slots in a view. f gets the coordinator epoch, and Lead also returns
 // when the view is replaced.
 func (s *Slots) Lead(ctx context.Context, v *SlotView, f func(ctx context.Context, epoch uint64)) {
 	ctx, cancel := context.WithCancel(ctx)

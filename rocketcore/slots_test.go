@@ -66,9 +66,11 @@ func TestSlotMove(t *testing.T) {
 		for name, tt := range map[string]struct{ got, want error }{
 			"previous epoch": {source.Records().Write(ctx, NewChange(before)), ErrNotLeader},
 			"record":         {source.Records().Write(ctx, put), ErrSlotMoved},
-			"commit":         {source.Offsets().Commit(ctx, moving, []CommittedOffset{{Queue: q, Offset: 8}}), ErrSlotMoved},
-			"deletion":       {source.Offsets().Delete(ctx, moving, nil), ErrSlotMoved},
-			"flush":          {source.Offsets().Flush(ctx), nil},
+			"commit": {
+				source.Offsets().Commit(ctx, moving, []CommittedOffset{{Queue: q, Offset: 8}}), ErrSlotMoved,
+			},
+			"deletion": {source.Offsets().Delete(ctx, moving, nil), ErrSlotMoved},
+			"flush":    {source.Offsets().Flush(ctx), nil},
 		} {
 			if !errors.Is(tt.got, tt.want) {
 				t.Errorf("%s after the seal: %v, want %v", name, tt.got, tt.want)

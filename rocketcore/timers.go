@@ -290,7 +290,9 @@ func (t *Timers) load() {
 	now := t.log.now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.loading || t.wheel.Horizon().Due > now+window/2 || t.wheel.Free() < t.options.TimerWheel/2 {
+	farEnough := t.wheel.Horizon().Due > now+window/2
+	halfFull := t.wheel.Free() < t.options.TimerWheel/2
+	if t.loading || farEnough || halfFull {
 		return
 	}
 	t.loading, t.fresh = true, nil
@@ -301,8 +303,11 @@ func (t *Timers) load() {
 		rows, horizon, err := t.gather(from, state.HiddenKey{Due: now + window, At: math.MaxUint64}, capacity)
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if t.epoch != epoch || t.wheel.Horizon() != from { // the wheel was reset, or evicted its later half
-			t.loading = t.loading && t.epoch != epoch
+		if t.epoch != epoch { // the wheel was reset, and loading now refers to a later load
+			return
+		}
+		if t.wheel.Horizon() != from { // the wheel has evicted its later half
+			t.loading = false
 			return
 		}
 		fresh := t.fresh

@@ -42,7 +42,7 @@ type PreparedMessage struct {
 	state.PreparedMessage
 }
 
-// Prepare proposes a transactional message to the log. It behaves like Append, and can also fail with
+// Prepare proposes a transactional message to the log. It behaves like Store.Append, and can also fail with
 // ErrTooManyPrepared. The message is stored once and is invisible to readers of its queue. The result of Wait has no
 // BaseOffset, but has the message's number and the position to pass to Decide. A batch of an idempotent producer, or
 // one with a due time, cannot be a transactional message.
