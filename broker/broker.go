@@ -18,6 +18,8 @@ import (
 	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/broker/login"
+	"github.com/duolog/duolog/broker/scrub"
+	"github.com/duolog/duolog/broker/settings"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/vfs"
@@ -40,8 +42,8 @@ type Broker struct {
 	dirs       *logdirs.Set
 	disks      map[*logdirs.Dir]*diskFitness
 	integrity  *integrity.Tracker
-	scrubber   *scrubber
-	settings   *settings
+	scrubber   *scrub.Scrubber
+	settings   *settings.Live
 	authorizer *authorizer.Authorizer // authorizes clients
 	quotas     quota.Limits           // client quotas
 	logins     *login.Authenticator
@@ -114,14 +116,14 @@ func openOnce(ctx context.Context, o config.Options, web func(*API) http.Handler
 		b.disks[d] = &diskFitness{activity: &d.Activity}
 	}
 	b.integrity = newIntegrity(&b.opts, b.metrics)
-	b.scrubber = newScrubber(b)
-	b.settings = newSettings(b)
+	b.scrubber = scrub.New(b.now, b.log, b.metrics)
 	b.logins = login.New(b.now, b.imageOrEmpty, b.log)
 	b.listeners = listeners.New(listeners.Config{
 		Options: &b.opts, Current: b.now, Metadata: b.metadata.Load, Metrics: b.metrics, Quotas: &b.quotas,
 		CheckUser: b.logins.CheckUser, LocalShards: func() []image.ShardID { return b.shards.IDs() },
 		Run: b.run, Fail: b.fail,
 	})
+	b.settings = newSettings(b)
 	b.authorizer = newAuthorizer(b)
 	b.quotas.Waits = b.metrics.Counters("duolog_quota_waits_total", "Throttled requests and connections, by quota.",
 		"quota")
@@ -215,7 +217,7 @@ func (b *Broker) open(ctx context.Context) error {
 			b.fail(err)
 		}
 	})
-	if err := b.settings.apply(ctx); err != nil {
+	if err := b.settings.Apply(ctx); err != nil {
 		return err
 	}
 	if err := meta.Register(ctx, b.listeners.Advertised(b.now())); err != nil {
@@ -248,7 +250,7 @@ func (b *Broker) open(ctx context.Context) error {
 	for _, d := range b.dirs.All()[1:] {
 		b.run(func(ctx context.Context) { b.shards.watchDir(ctx, d) })
 	}
-	b.run(b.scrubber.run)
+	b.run(func(ctx context.Context) { b.scrubber.Run(ctx, scrub.Logs{Metadata: meta, Shards: b.shards.Stores}) })
 	b.health.SetDegradedCheck(b.degradedReason)
 	if b.peers != nil {
 		b.run(b.shards.observe)
@@ -268,7 +270,7 @@ func (b *Broker) open(ctx context.Context) error {
 			return err
 		}
 	}
-	b.run(b.settings.follow)
+	b.run(b.settings.Follow)
 	if err := meta.Show(ctx); err != nil {
 		return err
 	}

@@ -230,3 +230,11 @@ func (r *remote) checkReplacement(op *controller.ConfigOp) error {
 		Message: op.Name + " must be the current identity of the cluster's object store, which duolog doctor prints",
 	}
 }
+
+// checkSetting rejects a change of a dynamic setting that the cluster's store does not allow.
+func (r *remote) checkSetting(op *controller.ConfigOp) error {
+	if err := checkSettingLevel(r.b.meta.Image(), op); err != nil {
+		return err
+	}
+	return r.checkReplacement(op)
+}

@@ -76,6 +76,9 @@ func (s *shards) store(id image.ShardID) (*rocketcore.Store, bool) {
 	return store, ok
 }
 
+// Stores returns the open replicas. The map is immutable.
+func (s *shards) Stores() map[image.ShardID]*rocketcore.Store { return *s.open.Load() }
+
 // IDs returns the shards with an open replica, in ascending order.
 func (s *shards) IDs() []image.ShardID { return slices.Sorted(maps.Keys(*s.open.Load())) }
 
@@ -389,6 +392,16 @@ func retentionPolicy(settings image.Settings) rocketcore.RetentionPolicy {
 
 func retentionTime(ms int64) time.Duration {
 	return time.Duration(min(ms, config.MaxRetentionMs)) * time.Millisecond
+}
+
+// Configure applies changed options to the cleaner and the open replicas.
+func (s *shards) Configure(o *config.Options) error {
+	s.cleaner.Configure(o.CleanerOptions())
+	var errs []error
+	for _, store := range *s.open.Load() {
+		errs = append(errs, store.SetLimits(o.ShardLimits()))
+	}
+	return errors.Join(errs...)
 }
 
 func (s *shards) close() error {

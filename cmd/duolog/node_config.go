@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/duolog/duolog/admin"
-	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/settings"
 	"github.com/duolog/duolog/cmd/duolog/cli"
 	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/kraft/controller"
@@ -224,7 +224,7 @@ have, describe what duolog does instead.`,
 				configs, err := c.NodeConfigs(ctx, s.Name)
 				if err == nil && len(configs) == 1 {
 					e.Value = configs[0].Value
-					_, by, _ := strings.Cut(configs[0].Doc, broker.SetBy)
+					_, by, _ := strings.Cut(configs[0].Doc, settings.SetBy)
 					e.SetBy = strings.TrimSuffix(by, ".")
 				}
 				return err

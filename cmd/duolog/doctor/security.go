@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/duolog/duolog/broker"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/settings"
 	"github.com/duolog/duolog/cmd/duolog/dial"
 	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/cmd/duolog/profile"
@@ -50,8 +50,8 @@ func (v *nodeCheck) checkSecurity(listeners []config.Listener) {
 		remedy = "create certificates with duolog tls generate, and follow docs/cluster.md#tls-between-nodes"
 	case v.settings["controller.tls.mode"] == config.TLSPermissive:
 		remedy = "once all nodes use TLS, set controller.tls.mode=enforcing and perform a rolling restart"
-	case v.settings[broker.NodeClientAuth] != "":
-		remedy = "set " + broker.NodeClientAuth + "=required and restart the node"
+	case v.settings[settings.NodeClientAuth] != "":
+		remedy = "set " + settings.NodeClientAuth + "=required and restart the node"
 	default:
 		v.note(OK, "node authentication", "", "listener %s requires a certificate", listeners[i].Name)
 		return

@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"context"
@@ -11,16 +11,13 @@ import (
 )
 
 // AlterSettings changes and applies the dynamic settings of this node, or of all nodes (image.NoNode).
-func (s *settings) AlterSettings(ctx context.Context, on image.NodeID, change controller.ConfigChange, dry bool) error {
+func (s *Live) AlterSettings(ctx context.Context, on image.NodeID, change controller.ConfigChange, dry bool) error {
 	change.Ops = slices.Clone(change.Ops)
 	for i := range change.Ops {
-		if err := s.b.now().Resolve(&change.Ops[i], on); err != nil {
+		if err := s.Current().Resolve(&change.Ops[i], on); err != nil {
 			return err
 		}
-		if err := checkSettingLevel(s.b.meta.Image(), &change.Ops[i]); err != nil {
-			return err
-		}
-		if err := s.b.remote.checkReplacement(&change.Ops[i]); err != nil {
+		if err := s.check(&change.Ops[i]); err != nil {
 			return err
 		}
 	}
@@ -32,7 +29,7 @@ func (s *settings) AlterSettings(ctx context.Context, on image.NodeID, change co
 	if on != image.NoNode {
 		change.Name = strconv.Itoa(int(on))
 	}
-	result, err := controller.Propose(ctx, s.b.meta,
+	result, err := controller.Propose(ctx, s.metadata(),
 		&controller.AlterNodeSettings{Nodes: []controller.ConfigChange{change}})
 	if err != nil {
 		return err
@@ -40,7 +37,7 @@ func (s *settings) AlterSettings(ctx context.Context, on image.NodeID, change co
 	if err := result.Outcomes[0].Err; err != nil {
 		return err
 	}
-	return s.apply(ctx)
+	return s.Apply(ctx)
 }
 
 // dedupeOps drops operations that repeat an earlier one under an alias of the setting, as Kafka's tools do when they
@@ -57,7 +54,7 @@ func dedupeOps(ops []controller.ConfigOp) (kept []controller.ConfigOp) {
 }
 
 // validateChange checks that a change, whose operations are individually valid, gives this node a valid configuration.
-func (s *settings) validateChange(on image.NodeID, change controller.ConfigChange) error {
+func (s *Live) validateChange(on image.NodeID, change controller.ConfigChange) error {
 	now := s.now.Load()
 	onAll, onNode := maps.Clone(now.onAll), maps.Clone(now.onNode)
 	target := &onNode

@@ -1,27 +1,40 @@
-package broker
+// Package scrub verifies a node's stored files in the background, so that corruption is found while intact copies
+// exist.
+package scrub
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/kraft"
+	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 )
 
 // firstScrubDelay keeps the first pass from competing with the start of the node.
 const firstScrubDelay = time.Minute
 
-// scrubber reads all files of the node in passes, so that corruption is found while intact copies exist. It bypasses
-// the page cache, which verifies the device and evicts nothing. Between passes it costs a single timer.
-type scrubber struct {
-	b            *Broker
+// Logs are the logs that a Scrubber verifies.
+type Logs struct {
+	Metadata *kraft.Node
+	Shards   func() map[image.ShardID]*rocketcore.Store // the open replicas
+}
+
+// Scrubber reads all files of the node in passes. It bypasses the page cache, which verifies the device and evicts
+// nothing. Between passes it costs a single timer.
+type Scrubber struct {
+	now          func() *config.Options
+	log          *slog.Logger
 	reconfigured notify.Signal
 	next         time.Time // when the bytes read so far are paid off at the configured rate
 
@@ -29,20 +42,25 @@ type scrubber struct {
 	completed     metrics.Gauge
 }
 
-func newScrubber(b *Broker) *scrubber {
-	return &scrubber{
-		b: b, reconfigured: notify.NewSignal(),
-		bytes:  b.metrics.Counter("duolog_scrub_bytes_total", "Bytes that the scrubber has read."),
-		passes: b.metrics.Counter("duolog_scrub_passes_total", "Passes of the scrubber that verified all files."),
-		completed: b.metrics.Gauge("duolog_scrub_last_pass_timestamp_seconds",
+// New returns a Scrubber and registers its metrics. now returns the current options.
+func New(now func() *config.Options, log *slog.Logger, m *metrics.Registry) *Scrubber {
+	return &Scrubber{
+		now: now, log: log, reconfigured: notify.NewSignal(),
+		bytes:  m.Counter("duolog_scrub_bytes_total", "Bytes that the scrubber has read."),
+		passes: m.Counter("duolog_scrub_passes_total", "Passes of the scrubber that verified all files."),
+		completed: m.Gauge("duolog_scrub_last_pass_timestamp_seconds",
 			"End time of the scrubber's last complete pass; 0 if there was none since startup."),
 	}
 }
 
-func (s *scrubber) run(ctx context.Context) {
+// Reconfigured makes Run read the options again.
+func (s *Scrubber) Reconfigured() { s.reconfigured.Notify() }
+
+// Run verifies the logs at the configured interval until ctx is done.
+func (s *Scrubber) Run(ctx context.Context, logs Logs) {
 	for last, limit := time.Now(), firstScrubDelay; ctx.Err() == nil; {
 		var due <-chan time.Time
-		if o := s.b.now().Storage.Scrub; !o.Disabled {
+		if o := s.now().Storage.Scrub; !o.Disabled {
 			due = time.After(time.Until(last.Add(min(o.Interval, cmp.Or(limit, o.Interval)))))
 		}
 		select {
@@ -50,7 +68,7 @@ func (s *scrubber) run(ctx context.Context) {
 		case <-s.reconfigured:
 		case <-due:
 			last, limit = time.Now(), 0
-			s.pass(ctx)
+			s.pass(ctx, logs)
 		}
 	}
 }
@@ -58,20 +76,20 @@ func (s *scrubber) run(ctx context.Context) {
 var errScrubDisabled = errors.New("the scrubber was disabled")
 
 // pass verifies the metadata log and all shards. The order is random, for nodes that restart before a pass ends.
-func (s *scrubber) pass(ctx context.Context) {
+func (s *Scrubber) pass(ctx context.Context, logs Logs) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	fs := throttledFS{vfs.Uncached(s.b.opts.FS), func(bytes int) error {
-		if s.b.now().Storage.Scrub.Disabled {
+	fs := throttledFS{vfs.Uncached(s.now().FS), func(bytes int) error {
+		if s.now().Storage.Scrub.Disabled {
 			cancel(errScrubDisabled)
 		}
 		return s.throttle(ctx, bytes)
 	}}
-	failed := s.b.meta.Scrub(ctx, fs)
-	ids := slices.Sorted(maps.Keys(*s.b.shards.open.Load()))
+	failed := logs.Metadata.Scrub(ctx, fs)
+	ids := slices.Sorted(maps.Keys(logs.Shards()))
 	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	for _, id := range ids {
-		if store, open := s.b.shards.store(id); open && ctx.Err() == nil {
+		if store, open := logs.Shards()[id]; open && ctx.Err() == nil {
 			if err := store.Scrub(ctx, fs); !errors.Is(err, rocketcore.ErrClosed) {
 				failed = errors.Join(failed, err)
 			}
@@ -80,7 +98,7 @@ func (s *scrubber) pass(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil:
 	case failed != nil:
-		s.b.log.Warn("the scrubber could not verify all files", "err", failed)
+		s.log.Warn("the scrubber could not verify all files", "err", failed)
 	default:
 		s.passes.Inc()
 		s.completed.Set(float64(time.Now().Unix()))
@@ -91,13 +109,13 @@ func (s *scrubber) pass(ctx context.Context) {
 const minScrubPause = 20 * time.Millisecond
 
 // throttle waits until the rate limit allows reading the given bytes.
-func (s *scrubber) throttle(ctx context.Context, bytes int) error {
+func (s *Scrubber) throttle(ctx context.Context, bytes int) error {
 	s.bytes.Add(float64(bytes))
 	now := time.Now()
 	if s.next.Before(now) {
 		s.next = now
 	}
-	s.next = s.next.Add(time.Duration(int64(bytes) * int64(time.Second) / s.b.now().Storage.Scrub.BytesPerSecond))
+	s.next = s.next.Add(time.Duration(int64(bytes) * int64(time.Second) / s.now().Storage.Scrub.BytesPerSecond))
 	if pause := s.next.Sub(now); pause >= minScrubPause {
 		select {
 		case <-time.After(pause):

@@ -1,6 +1,7 @@
-package broker
+package scrub
 
 import (
+	"log/slog"
 	"testing"
 	"time"
 
@@ -12,10 +13,9 @@ import (
 
 func TestScrubberKeepsItsRate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		b := &Broker{metrics: metrics.New(), settings: &settings{}}
 		o := config.Options{Storage: config.StorageOptions{Scrub: config.ScrubOptions{BytesPerSecond: 1 << 20}}}
-		b.settings.now.Store(&configSnapshot{Options: o})
-		s, began := newScrubber(b), time.Now()
+		s := New(func() *config.Options { return &o }, slog.New(slog.DiscardHandler), metrics.New())
+		began := time.Now()
 		for _, size := range []int{4 << 10, 1 << 20} {
 			for range 5 << 20 / size {
 				must.OK(t, s.throttle(t.Context(), size))

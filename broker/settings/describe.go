@@ -1,4 +1,4 @@
-package broker
+package settings
 
 import (
 	"cmp"
@@ -24,10 +24,10 @@ const NodeClientAuth = "listener.name.controller.ssl.client.auth"
 func sanitizeUTF8(value string) string { return strings.ToValidUTF8(value, "\ufffd") }
 
 // describeSettings returns every setting under the names that tools use, with the value from each source.
-func (b *Broker) describeSettings(h *configSnapshot) map[string]kafkacompat.NodeConfig {
+func (s *Live) describeSettings(h *snapshot) map[string]kafkacompat.NodeConfig {
 	all := map[string]kafkacompat.NodeConfig{}
-	started := &b.settings.started
-	shown := b.effectiveOptions(started)
+	started := &s.started
+	shown := s.effectiveOptions(started)
 	unset := config.Options{}.WithDefaults()
 	for s := range config.AllSettings {
 		c := kafkacompat.NodeConfig{Name: s.Name, Type: s.Type(), Live: !s.Static}
@@ -56,7 +56,7 @@ func (b *Broker) describeSettings(h *configSnapshot) map[string]kafkacompat.Node
 			all[name] = c
 		}
 	}
-	if dirs := all["log.dirs"]; len(b.dirs.All()) > 1 {
+	if dirs := all["log.dirs"]; len(s.dirs) > 1 {
 		dirs.Values = slices.Clone(dirs.Values)
 		dirs.Values[0].Value = strings.Join(shown.LogDirs(), ",")
 		all[dirs.Name] = dirs
@@ -64,10 +64,10 @@ func (b *Broker) describeSettings(h *configSnapshot) map[string]kafkacompat.Node
 	voters := kafkacompat.NodeConfig{
 		Name: "controller.quorum.voters", Type: controller.TypeList, Doc: "The voters of the metadata quorum.",
 	}
-	voters.Values = []kafkacompat.NodeValue{{Value: b.voters(&h.Options), Origin: kafkacompat.ByDefault}}
+	voters.Values = []kafkacompat.NodeValue{{Value: s.voters(&h.Options), Origin: kafkacompat.ByDefault}}
 	if started.Given[voters.Name] != "" {
 		voters.Values = []kafkacompat.NodeValue{
-			{Value: b.voters(&h.Options), Origin: kafkacompat.AtStart}, {Origin: kafkacompat.ByDefault},
+			{Value: s.voters(&h.Options), Origin: kafkacompat.AtStart}, {Origin: kafkacompat.ByDefault},
 		}
 	}
 	all[voters.Name] = voters
@@ -91,15 +91,13 @@ var kafkaNames = map[string][]string{
 
 // effectiveOptions returns o with resolved values: the bound ports, the advertised addresses and the absolute paths of
 // the log directories.
-func (b *Broker) effectiveOptions(o *config.Options) config.Options {
+func (s *Live) effectiveOptions(o *config.Options) config.Options {
 	shown := *o
-	shown.DataDir, _, _ = node{b}.DataDir()
-	shown.ExtraDirs, shown.Listeners = nil, nil
-	for _, d := range b.dirs.All()[1:] {
-		shown.ExtraDirs = append(shown.ExtraDirs, d.Absolute)
-	}
-	ports := b.listeners.BoundPorts()
-	for i, advertised := range b.listeners.Advertised(o) {
+	shown.DataDir = s.dirs[0]
+	shown.ExtraDirs = slices.Clone(s.dirs[1:])
+	shown.Listeners = nil
+	ports := s.listeners.BoundPorts()
+	for i, advertised := range s.listeners.Advertised(o) {
 		l := o.Listeners[i]
 		l.Port = ports[i]
 		l.AdvertisedHost = advertised.Host
@@ -110,13 +108,13 @@ func (b *Broker) effectiveOptions(o *config.Options) config.Options {
 }
 
 // voters returns the effective value of controller.quorum.voters.
-func (b *Broker) voters(o *config.Options) string {
+func (s *Live) voters(o *config.Options) string {
 	if len(o.Cluster.Voters) > 0 {
 		return o.Get("controller.quorum.voters")
 	}
-	for _, l := range b.listeners.Advertised(o) {
+	for _, l := range s.listeners.Advertised(o) {
 		if l.Protocol == string(config.Kafka) {
-			return fmt.Sprintf("%d@%s", b.opts.NodeID, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
+			return fmt.Sprintf("%d@%s", s.id, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
 		}
 	}
 	return ""
