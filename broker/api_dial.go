@@ -41,7 +41,7 @@ func (a *API) Dial(c route.Caller, address string) (net.Conn, error) {
 	if a.b.peers == nil {
 		return nil, fmt.Errorf("node %d %w", id, ErrNotFound)
 	}
-	if err := a.b.peers.mesh.ConnError(int32(id)); err != nil {
+	if err := a.b.peers.Mesh().ConnError(int32(id)); err != nil {
 		return nil, &net.OpError{Op: "dial", Net: address, Err: err}
 	}
 	near, far := net.Pipe()

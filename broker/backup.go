@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/duolog/duolog/broker/backups"
+	"github.com/duolog/duolog/broker/peers"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/peer"
@@ -26,11 +27,11 @@ func newCopies(b *Broker) *backups.Copies {
 	if b.peers == nil {
 		return c
 	}
-	mesh := b.peers.mesh
+	mesh := b.peers.Mesh()
 	c.Forward = func(ctx context.Context, node int32, body []byte) ([]byte, error) {
-		return mesh.Call(ctx, node, serviceBackup, true, body)
+		return mesh.Call(ctx, node, peers.ServiceBackup, true, body)
 	}
-	mesh.Handle(serviceBackup, func(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
+	mesh.Handle(peers.ServiceBackup, func(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 		return c.ServePeer(ctx, body)
 	})
 	return c

@@ -18,6 +18,7 @@ import (
 	"github.com/duolog/duolog/broker/listeners"
 	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/broker/login"
+	"github.com/duolog/duolog/broker/peers"
 	"github.com/duolog/duolog/broker/scrub"
 	"github.com/duolog/duolog/broker/settings"
 	"github.com/duolog/duolog/broker/stats"
@@ -53,7 +54,7 @@ type Broker struct {
 	web       func(*API) http.Handler
 	api       *API // nil without web
 	meta      *kraft.Node
-	peers     *peers // nil without a controller listener
+	peers     *peers.Network // nil without a controller listener
 	calls     *rpc.Registry
 	shards    *shards
 	remote    *remote
@@ -174,11 +175,12 @@ func (b *Broker) open(ctx context.Context) error {
 	b.dirs.WatchDisks(b.spaceWaits, b.run)
 	b.dirs.RegisterMetrics(b.metrics)
 	b.listeners.RegisterCertificateMetric()
-	b.peers = newPeers(b)
-	b.calls = newCalls(b)
+	b.connectPeers()
 	b.backups = &backups.Server{Copies: newCopies(b), Options: &b.opts, Current: b.now}
 	if b.peers != nil {
-		b.peers.open(b.listeners.TakeController())
+		b.peers.Mesh().Handle(peers.ServiceDiskSpace, b.handleDiskSpace)
+		b.peers.Mesh().Handle(peers.ServiceFitness, b.handleFitness)
+		b.peers.Open()
 	}
 	if b.remote, err = openRemote(b); err != nil {
 		return err
@@ -186,8 +188,8 @@ func (b *Broker) open(ctx context.Context) error {
 	b.backups.Tier = b.remote
 	b.health.SetDegradedCheck(b.quorumProblem)
 	if b.peers != nil {
-		b.run(b.watchQuorum)
-		b.run(b.peers.announce)
+		b.run(b.peers.WatchQuorum)
+		b.run(b.peers.Announce)
 	}
 	b.run(b.listeners.Limits().Watch)
 	b.health.SetPhase("opening the metadata log")
@@ -229,7 +231,7 @@ func (b *Broker) open(ctx context.Context) error {
 	b.shards = newShards(b)
 	b.stats = newStats(b)
 	if b.peers != nil {
-		b.peers.mesh.Handle(serviceShard, b.shards.handleForward)
+		b.peers.Mesh().Handle(peers.ServiceShard, b.shards.handleForward)
 	}
 	for _, d := range b.dirs.All() { // catching up may need space
 		b.run(func(ctx context.Context) { d.Disk.Relieve(ctx, b.shards.relieve) })
@@ -255,9 +257,9 @@ func (b *Broker) open(ctx context.Context) error {
 	if b.peers != nil {
 		b.run(b.shards.observe)
 		b.run(b.shards.discardDiverged)
-		b.run(b.peers.warnIfWeaker)
+		b.run(b.peers.WarnIfWeaker)
 		if len(b.opts.Cluster.Bootstrap) > 0 {
-			b.run(b.peers.checkClusterIDs)
+			b.run(b.peers.CheckClusterIDs)
 		}
 	}
 
@@ -326,7 +328,7 @@ func (b *Broker) quorum() kraft.Config {
 		c.Voters = append(c.Voters, image.NodeID(v.NodeID))
 	}
 	slices.Sort(c.Voters)
-	c.Discover = b.discovery()
+	c.Discover = peers.Discovery(&b.opts, b.peers)
 	return c
 }
 
@@ -433,7 +435,7 @@ func (b *Broker) close() error {
 		errs = append(errs, b.meta.Close())
 	}
 	if b.peers != nil {
-		b.peers.close()
+		b.peers.Close()
 	}
 	if b.http != nil {
 		errs = append(errs, b.http.Close())
@@ -495,4 +497,28 @@ func (b *Broker) imageOrEmpty() *image.Image {
 		return meta.Image()
 	}
 	return new(image.Image)
+}
+
+// connectPeers creates the registry of typed calls and, if the node has a controller listener, its network.
+func (b *Broker) connectPeers() {
+	d := b.listeners.TakeController()
+	if d == nil {
+		b.calls = rpc.New(b.id(), node{b}.Image, nil)
+		return
+	}
+	b.peers = peers.New(b.ctx, peers.Config{
+		Options: &b.opts, Current: b.now, Metadata: b.metadata.Load, Locate: b.metadata.Store,
+		Listener: d.Wire, Address: b.listeners.PeerAddress(), TLS: b.listeners.NodeTLS(),
+		Integrity: b.integrity, Metrics: b.metrics, Explain: b.dirs.WithCommand, Stopping: b.health.Stopping,
+		Fail: b.fail,
+	})
+	b.calls = b.peers.NewCalls(node{b}.Image)
+}
+
+// quorumProblem describes why the metadata quorum is unreachable, or returns "".
+func (b *Broker) quorumProblem() string {
+	if b.peers == nil {
+		return ""
+	}
+	return b.peers.QuorumProblem()
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/broker/listeners"
+	"github.com/duolog/duolog/broker/peers"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/logtext"
 	"github.com/duolog/duolog/internal/testing/memnet"
@@ -101,7 +102,7 @@ func TestIdleConnectionsLeaveReserve(t *testing.T) {
 		second.Placement.ShardsPerNode = 2
 		peer := open(t, second)
 		leak(t, network, "127.0.0.1:9001", 100, &leaked)
-		_, err := peer.peers.mesh.Call(t.Context(), 1, serviceNodes, false, nil)
+		_, err := peer.peers.Mesh().Call(t.Context(), 1, peers.ServiceNodes, false, nil)
 		must.OK(t, err)
 
 		limit.Store(400)

@@ -111,22 +111,22 @@ func (c *contactCheck) findWitness(ctx context.Context) (witness *fitnessReport,
 	}
 	request := fitnessRequest{Leaders: c.behindChecks >= confirmChecks || c.fencedChecks > 0}
 	if b.meta.QuorumReachable() {
-		report, err := b.peers.fitnessOf(ctx, leader, request)
+		report, err := b.fitnessOf(ctx, leader, request)
 		if err == nil && report.HasQuorum {
 			return report, true
 		}
 		if err == nil && report.legacy {
-			return b.peers.legacyWitness(ctx, leader), true
+			return b.legacyWitness(ctx, leader), true
 		}
 	}
 	requests := map[image.NodeID]fitnessRequest{}
 	for _, id := range c.candidates() {
 		requests[id] = request
 	}
-	for id, report := range b.peers.fitnessOfAll(ctx, requests) {
+	for id, report := range b.fitnessOfAll(ctx, requests) {
 		responded = true
 		if report.legacy {
-			report = b.peers.legacyWitness(ctx, id)
+			report = b.legacyWitness(ctx, id)
 		}
 		if report != nil && report.HasQuorum && (witness == nil || report.Applied > witness.Applied) {
 			witness = report
@@ -137,8 +137,8 @@ func (c *contactCheck) findWitness(ctx context.Context) (witness *fitnessReport,
 
 // candidates returns the next few of the nodes that may be reachable.
 func (c *contactCheck) candidates() (nodes []image.NodeID) {
-	down := c.b.peers.mesh.Unreachable()
-	others := slices.DeleteFunc(c.b.peers.others(), func(id int32) bool { return slices.Contains(down, id) })
+	down := c.b.peers.Mesh().Unreachable()
+	others := slices.DeleteFunc(c.b.peers.Others(), func(id int32) bool { return slices.Contains(down, id) })
 	for range min(len(others), maxWitnesses) {
 		c.nextWitness++
 		nodes = append(nodes, image.NodeID(others[c.nextWitness%len(others)]))
@@ -185,14 +185,14 @@ func (c *contactCheck) evaluate(witness *fitnessReport) stats.Problem {
 func (c *contactCheck) brokenLink(witness *fitnessReport) (peer int32, found bool) {
 	previous := c.linkChecks
 	c.linkChecks = map[int32]int{}
-	for _, id := range c.b.peers.mesh.Unreachable() {
+	for _, id := range c.b.peers.Mesh().Unreachable() {
 		node, known := c.b.meta.Image().Node(image.NodeID(id))
 		switch {
 		case image.NodeID(id) == c.b.id(): // a call that was addressed by an outdated leader id
 			continue
 		case !known || node.Fenced || node.Role == image.ControllerRole || !c.b.isBroker():
 			continue
-		case c.b.peers.mesh.ConnError(id) == nil: // also retries a link that has never been up
+		case c.b.peers.Mesh().ConnError(id) == nil: // also retries a link that has never been up
 			continue
 		case witness == nil || !witness.LeadsQuorum:
 			c.linkChecks[id] = previous[id]

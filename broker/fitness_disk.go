@@ -175,7 +175,7 @@ func countIf(count int, found bool) int {
 func (b *Broker) peerSyncTime(ctx context.Context, d *logdirs.Dir) (time.Duration, bool) {
 	requests := map[image.NodeID]fitnessRequest{}
 	if d == b.dirs.Data() {
-		for _, voter := range b.quorumVoters() {
+		for _, voter := range b.peers.QuorumVoters() {
 			requests[voter] = fitnessRequest{}
 		}
 	}
@@ -187,7 +187,7 @@ func (b *Broker) peerSyncTime(ctx context.Context, d *logdirs.Dir) (time.Duratio
 		}
 	}
 	var times []time.Duration
-	for _, report := range b.peers.fitnessOfAll(ctx, requests) {
+	for _, report := range b.fitnessOfAll(ctx, requests) {
 		if !report.legacy {
 			times = append(times, report.SyncTime)
 		}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/duolog/duolog/broker/peers"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/peer"
 	"github.com/duolog/duolog/raftlog"
@@ -49,16 +50,16 @@ type shardLeader struct {
 }
 
 // fitnessOf requests another node's report.
-func (p *peers) fitnessOf(ctx context.Context, node image.NodeID, r fitnessRequest) (*fitnessReport, error) {
+func (b *Broker) fitnessOf(ctx context.Context, node image.NodeID, r fitnessRequest) (*fitnessReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, fitnessTimeout)
 	defer cancel()
 	request, err := json.Marshal(r)
 	if err != nil {
 		return nil, err
 	}
-	response, err := p.mesh.Call(ctx, int32(node), serviceFitness, false, request)
-	if peer.NotServed(err, serviceFitness) {
-		return p.legacyFitnessOf(ctx, node, r), nil
+	response, err := b.peers.Mesh().Call(ctx, int32(node), peers.ServiceFitness, false, request)
+	if peer.NotServed(err, peers.ServiceFitness) {
+		return b.legacyFitnessOf(ctx, node, r), nil
 	}
 	if err != nil {
 		return nil, err
@@ -68,18 +69,18 @@ func (p *peers) fitnessOf(ctx context.Context, node image.NodeID, r fitnessReque
 }
 
 // fitnessOfAll returns the reports of the other nodes that respond.
-func (p *peers) fitnessOfAll(
+func (b *Broker) fitnessOfAll(
 	ctx context.Context, requests map[image.NodeID]fitnessRequest,
 ) map[image.NodeID]*fitnessReport {
 	reports := map[image.NodeID]*fitnessReport{}
 	var mu sync.Mutex
 	var calls sync.WaitGroup
 	for _, node := range slices.Sorted(maps.Keys(requests)) {
-		if node == p.b.id() {
+		if node == b.id() {
 			continue
 		}
 		calls.Go(func() {
-			if report, err := p.fitnessOf(ctx, node, requests[node]); err == nil {
+			if report, err := b.fitnessOf(ctx, node, requests[node]); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				reports[node] = report
@@ -91,20 +92,20 @@ func (p *peers) fitnessOfAll(
 }
 
 // handleFitness serves fitnessOf.
-func (p *peers) handleFitness(_ context.Context, from peer.Identity, body []byte) ([]byte, error) {
+func (b *Broker) handleFitness(_ context.Context, from peer.Identity, body []byte) ([]byte, error) {
 	var r fitnessRequest
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, fmt.Errorf("decoding fitness request: %w", err)
 	}
-	meta := p.b.metadata.Load()
+	meta := b.metadata.Load()
 	if meta == nil {
 		return nil, errors.New("the node has not opened its metadata log yet")
 	}
-	report := p.replicaReport(r.Log)
+	report := b.replicaReport(r.Log)
 	report.HasQuorum = meta.QuorumReachable()
-	report.LeadsQuorum = meta.QuorumLeader() == p.b.id()
+	report.LeadsQuorum = meta.QuorumLeader() == b.id()
 	report.Applied = meta.Applied() // first, so that the image is at least as new
-	report.Unreachable = p.mesh.Unreachable()
+	report.Unreachable = b.peers.Mesh().Unreachable()
 	img := meta.Image()
 	caller, known := img.Node(image.NodeID(from.Node))
 	report.CallerFenced = !known || caller.Fenced
@@ -115,19 +116,19 @@ func (p *peers) handleFitness(_ context.Context, from peer.Identity, body []byte
 }
 
 // replicaReport describes whether the local replica of a log can lead.
-func (p *peers) replicaReport(log []byte) fitnessReport {
-	dir := p.b.dirOf(log)
-	state := p.b.fitness(dir)
-	report := fitnessReport{SyncTime: p.b.disks[dir].highEstimate()}
-	report.Probation = state.probation > 0 && !p.b.opts.Faults.Fitness.NoProbation
-	phase, failure := p.b.health.Phase()
+func (b *Broker) replicaReport(log []byte) fitnessReport {
+	dir := b.dirOf(log)
+	state := b.fitness(dir)
+	report := fitnessReport{SyncTime: b.disks[dir].highEstimate()}
+	report.Probation = state.probation > 0 && !b.opts.Faults.Fitness.NoProbation
+	phase, failure := b.health.Phase()
 	switch {
 	case phase != "":
 		report.Declines = "the node is not ready: " + phase
 	case state.unfit():
 		report.Declines = state.problem.String()
 	default:
-		if err := cmp.Or(failure, p.checkReplica(log), dir.Disk.Full()); err != nil {
+		if err := cmp.Or(failure, b.peers.CheckReplica(log), dir.Disk.Full()); err != nil {
 			report.Declines = err.Error()
 		}
 	}

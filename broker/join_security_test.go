@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/peers"
 	"github.com/duolog/duolog/internal/testing/logtext"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/protocol/peer"
@@ -28,22 +29,27 @@ func TestJoinComparesSecuritySettings(t *testing.T) {
 	weaker := all[1]
 	weaker.Security.Permissions = config.AuthorizerOptions{}
 	_, err := Open(testContext(t), weaker, nil)
-	if !errors.Is(err, errWeakerSecurity) || !strings.Contains(err.Error(), "authorizer.class.name is not set") {
+	if !errors.Is(err, peers.ErrWeakerSecurity) || !strings.Contains(err.Error(), "authorizer.class.name is not set") {
 		t.Fatalf("a node without an authorizer: %v", err)
 	}
 	q, _ := first.meta.Image().Quorum()
 	if _, admitted := q.Member(2); admitted || !strings.Contains(logs[0].String(), "join rejected") {
 		t.Errorf("admitted: %v, log: %s", admitted, &logs[0])
 	}
-	admit := func(context.Context, []byte) ([]byte, error) { return nil, nil }
-	if _, err := first.peers.guardJoin(admit)(testContext(t), peer.Identity{Node: 2}, []byte{4}); err == nil {
-		t.Error("an upgraded cluster admitted a node that reports no settings")
+	legacy := peer.New(peer.Config{
+		Identity: peer.Identity{Node: 2}, Dial: first.opts.Network.Dial, Logger: slog.New(slog.DiscardHandler),
+		Address: func(int32) (string, error) { return all[0].Cluster.Voters[0].Address, nil },
+	})
+	_, err = legacy.Call(testContext(t), 1, peer.JoinService, false, []byte{4})
+	legacy.Close()
+	if err == nil || !strings.Contains(err.Error(), "does not report its security settings") {
+		t.Errorf("an upgraded cluster and a node that reports no settings: %v", err)
 	}
 
 	// The rejected directory can join with the right settings. As a member, it can then roll them back.
 	must.OK(t, open(t, all[1]).Close())
 	second := open(t, weaker)
-	second.peers.warnIfWeaker(testContext(t))
+	second.peers.WarnIfWeaker(testContext(t))
 	if !strings.Contains(logs[1].String(), "weaker than those of all other nodes") {
 		t.Errorf("no warning about weaker settings: %s", &logs[1])
 	}
@@ -61,7 +67,7 @@ func TestWeakerFounderIsRejected(t *testing.T) {
 		_, err := Open(ctx, all[1], nil)
 		waiting <- err
 	}()
-	if _, err := Open(ctx, all[0], nil); !errors.Is(err, errWeakerSecurity) {
+	if _, err := Open(ctx, all[0], nil); !errors.Is(err, peers.ErrWeakerSecurity) {
 		t.Errorf("the weaker founder: %v", err)
 	}
 	cancel()

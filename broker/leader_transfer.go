@@ -156,7 +156,7 @@ func (b *Broker) candidate(ctx context.Context, log *raftlog.Log, r image.Replic
 		return nil, false
 	}
 	uid := log.UID()
-	report, err := b.peers.fitnessOf(ctx, r.Node, fitnessRequest{Log: uid[:]})
+	report, err := b.fitnessOf(ctx, r.Node, fitnessRequest{Log: uid[:]})
 	return report, err == nil && report.Declines == ""
 }
 

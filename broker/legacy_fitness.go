@@ -4,24 +4,26 @@ import (
 	"context"
 	"errors"
 
+	"github.com/duolog/duolog/broker/peers"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/peer"
 )
 
-// Nodes up to 0.2.0 serve no fitness requests. They know only serviceDiskSpace, which fails if a replica must not lead.
+// Nodes up to 0.2.0 serve no fitness requests. They know only peers.ServiceDiskSpace, which fails if a replica must not
+// lead.
 
 // legacyFitnessOf implements fitnessOf for such a node.
-func (p *peers) legacyFitnessOf(ctx context.Context, node image.NodeID, r fitnessRequest) *fitnessReport {
+func (b *Broker) legacyFitnessOf(ctx context.Context, node image.NodeID, r fitnessRequest) *fitnessReport {
 	report := &fitnessReport{legacy: true}
-	if _, err := p.mesh.Call(ctx, int32(node), serviceDiskSpace, false, r.Log); err != nil {
+	if _, err := b.peers.Mesh().Call(ctx, int32(node), peers.ServiceDiskSpace, false, r.Log); err != nil {
 		report.Declines = err.Error()
 	}
 	return report
 }
 
 // handleDiskSpace keeps such a node from transferring leadership to an unfit replica.
-func (p *peers) handleDiskSpace(_ context.Context, _ peer.Identity, log []byte) ([]byte, error) {
-	switch report := p.replicaReport(log); {
+func (b *Broker) handleDiskSpace(_ context.Context, _ peer.Identity, log []byte) ([]byte, error) {
+	switch report := b.replicaReport(log); {
 	case report.Declines != "":
 		return nil, errors.New(report.Declines)
 	case report.Probation:
@@ -31,10 +33,10 @@ func (p *peers) handleDiskSpace(_ context.Context, _ peer.Identity, log []byte) 
 }
 
 // legacyWitness returns the commit index of such a node's metadata log as a report, or nil if it does not respond.
-func (p *peers) legacyWitness(ctx context.Context, node image.NodeID) *fitnessReport {
+func (b *Broker) legacyWitness(ctx context.Context, node image.NodeID) *fitnessReport {
 	ctx, cancel := context.WithTimeout(ctx, fitnessTimeout)
 	defer cancel()
-	q, err := p.b.meta.QuorumAt(ctx, node)
+	q, err := b.meta.QuorumAt(ctx, node)
 	if err != nil {
 		return nil
 	}

@@ -46,7 +46,7 @@ func (s *shards) closeOffline() {
 			continue
 		}
 		if s.b.peers != nil {
-			s.b.peers.detach(store.Log().UID())
+			s.b.peers.Detach(store.Log().UID())
 		}
 		s.remove(id)
 		s.again.Notify()
@@ -59,6 +59,9 @@ const (
 	rebuildInterval = 500 * time.Millisecond
 	// spaceRetryAttempts is the number of intervals between attempts while no directory has enough space.
 	spaceRetryAttempts = 20
+	// blockedAttempts is the number of failed attempts after which the reason is logged. They take longer than an
+	// election.
+	blockedAttempts = 7
 )
 
 var errNoRoom = errors.New("no log directory has enough free space; add a disk, or drain the node")
@@ -87,7 +90,7 @@ func (s *shards) rebuildInBackground(shard *image.Shard, replica image.Replica, 
 				s.b.log.Warn("recreating replica from the other replicas", "shard", shard.Name, "why", cause)
 				return
 			}
-			after := quorumChecks
+			after := blockedAttempts
 			if errors.Is(err, errNoRoom) {
 				skip, after = spaceRetryAttempts, 1
 			}

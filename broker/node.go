@@ -91,7 +91,7 @@ func (n node) Quorum() kafkacompat.Quorum {
 	for _, m := range known.Members {
 		member := kafkacompat.QuorumMember{Node: m.Node, LogEnd: int64(m.Last) + 1, LastFetch: -1, LastCaughtUp: -1}
 		if known.Leader == image.NoNode && m.Node != n.ID() && n.b.peers != nil {
-			m.Active = n.b.peers.mesh.ConnError(int32(m.Node)) == nil // there is no leader to report this
+			m.Active = n.b.peers.Mesh().ConnError(int32(m.Node)) == nil // there is no leader to report this
 		}
 		if m.Active {
 			member.LastFetch = now

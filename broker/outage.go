@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -10,9 +9,9 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/health"
+	"github.com/duolog/duolog/broker/peers"
 	"github.com/duolog/duolog/internal/ticks"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/protocol/peer"
 )
 
 // A partition accepts writes while a majority of its replicas is reachable. Otherwise the node reports the outage
@@ -36,12 +35,8 @@ type outage struct {
 // maxNamedPartitions limits how many partitions an outage message lists.
 const maxNamedPartitions = 3
 
-// A condition is logged once it has persisted for this many checks. Counting checks instead of time keeps a paused
-// process from reporting the transient state that it sees when it resumes.
-const (
-	outageChecks = 3
-	quorumChecks = 7 // longer than an election takes
-)
+// outageChecks is the number of checks for which an outage must persist before it is logged.
+const outageChecks = 3
 
 // watchOutage checks for unavailable partitions until ctx is done.
 func (s *shards) watchOutage(ctx context.Context) {
@@ -95,7 +90,7 @@ func (s *shards) findOutage() *outage {
 func (b *Broker) unreachableNodes(img *image.Image) (nodes []image.NodeID) {
 	alone := b.peers != nil && !b.meta.QuorumReachable()
 	for n := range img.Nodes() {
-		if n.ID != b.id() && (n.Fenced || alone && b.peers.mesh.ConnError(int32(n.ID)) != nil) {
+		if n.ID != b.id() && (n.Fenced || alone && b.peers.Mesh().ConnError(int32(n.ID)) != nil) {
 			nodes = append(nodes, n.ID)
 		}
 	}
@@ -189,7 +184,7 @@ func (o *outage) String() string {
 	if len(o.down) == 0 {
 		return description + ": the replicas have not elected a leader; check the logs of their nodes"
 	}
-	return description + ": " + describeUnreachable(o.down)
+	return description + ": " + peers.DescribeUnreachable(o.down)
 }
 
 // stopBlocker returns the reason why no other node can safely be stopped, or "": this node is unfit, its replicas are
@@ -226,96 +221,10 @@ func (b *Broker) degradedReason() string {
 	partitions := b.shards.outage.Load().String()
 	quorum := b.quorumProblem()
 	if partitions != "" && quorum != "" {
-		quorum = leaderlessQuorum // partitions already includes the remedy
+		quorum = peers.LeaderlessQuorum // partitions already includes the remedy
 	}
 	reasons := []string{
 		b.unfitReason(), b.dirs.Problem(), b.dirs.FullDisks(), partitions, quorum, b.listeners.Limits().Problem(),
 	}
 	return strings.Join(slices.DeleteFunc(reasons, func(s string) bool { return s == "" }), "; ")
-}
-
-const leaderlessQuorum = "the metadata quorum has no reachable leader: topics, group settings and nodes cannot be " +
-	"changed, and no node can start"
-
-// quorumProblem describes why the metadata quorum is unreachable, or returns "". Shards are still served without it.
-func (b *Broker) quorumProblem() string {
-	if b.peers == nil {
-		return ""
-	}
-	meta := b.metadata.Load()
-	if meta != nil && meta.QuorumReachable() {
-		return ""
-	}
-	var down []image.NodeID
-	for _, v := range b.quorumVoters() {
-		if v == b.id() {
-			continue
-		}
-		err := b.peers.mesh.ConnError(int32(v))
-		if rejected := (*peer.RejectedError)(nil); errors.As(err, &rejected) {
-			return fmt.Sprintf("node %d rejects this node: %s", v, b.dirs.WithCommand(rejected.Message)) +
-				b.peers.addressAdvice(v)
-		}
-		if err != nil {
-			down = append(down, v)
-		}
-	}
-	switch {
-	case len(down) > 0:
-		return leaderlessQuorum + ": " + describeUnreachable(down) + b.peers.addressAdvice(down...)
-	case meta == nil:
-		return "" // startup is still looking for the quorum
-	}
-	return leaderlessQuorum
-}
-
-// quorumVoters returns the voters from the metadata or, until that is loaded, from the settings.
-func (b *Broker) quorumVoters() (voters []image.NodeID) {
-	if meta := b.metadata.Load(); meta != nil {
-		if q, known := meta.Image().Quorum(); known {
-			for _, m := range q.Members {
-				if m.Voter {
-					voters = append(voters, m.Node)
-				}
-			}
-			return voters
-		}
-	}
-	for _, v := range b.opts.Cluster.Voters {
-		voters = append(voters, image.NodeID(v.NodeID))
-	}
-	return voters
-}
-
-// watchQuorum logs why the metadata quorum is unreachable, including during startup, until ctx is done.
-func (b *Broker) watchQuorum(ctx context.Context) {
-	var unavailable health.Condition
-	previous := ""
-	for range ticks.Every(ctx, outageInterval) {
-		reason := b.quorumProblem()
-		if reason == leaderlessQuorum && previous != reason {
-			unavailable.Restart() // the last voter just became reachable, so the election is only starting
-		}
-		previous = reason
-		switch raised, cleared := unavailable.Update(reason, quorumChecks); {
-		case raised && !b.health.Stopping():
-			b.log.Warn("no metadata quorum", "why", reason)
-		case cleared:
-			b.log.Info("metadata quorum is reachable again")
-		}
-	}
-}
-
-// describeUnreachable names the nodes that do not respond, with the remedy.
-func describeUnreachable(nodes []image.NodeID) string {
-	if len(nodes) == 1 {
-		return fmt.Sprintf("node %d does not respond; start it, or check the network", nodes[0])
-	}
-	names := make([]string, len(nodes))
-	for i, n := range nodes {
-		names[i] = fmt.Sprint(n)
-	}
-	last := len(names) - 1
-	return fmt.Sprintf("nodes %s and %s do not respond; start them, or check the network",
-		strings.Join(names[:last], ", "), names[last])
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/peers"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/memnet"
 	"github.com/duolog/duolog/internal/testing/must"
@@ -98,8 +99,9 @@ func TestGrownClusterStartsAtNewAddresses(t *testing.T) {
 				}
 				bubble.Sleep(5 * time.Second)
 				for _, from := range nodes {
-					for _, to := range from.peers.others() {
-						if _, err := from.peers.mesh.Call(t.Context(), to, serviceNodes, false, nil); err != nil {
+					for _, to := range from.peers.Others() {
+						if _, err := from.peers.Mesh().Call(t.Context(), to, peers.ServiceNodes, false,
+							nil); err != nil {
 							t.Errorf("node %d cannot reach node %d: %v", from.NodeID(), to, err)
 						}
 					}

@@ -90,7 +90,7 @@ func (s *shards) watch(ctx context.Context, shard *image.Shard, store *rocketcor
 // discard closes a replica that cannot continue, and makes follow recreate it.
 func (s *shards) discard(shard *image.Shard, store *rocketcore.Store, reason error) {
 	replica := uint64(store.Log().Status().Replica)
-	s.b.peers.detach(raftlog.UID(shard.UID))
+	s.b.peers.Detach(raftlog.UID(shard.UID))
 	s.remove(shard.ID)
 	_ = store.Close() // the cause is already known
 	s.mu.Lock()

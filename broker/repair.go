@@ -2,16 +2,12 @@ package broker
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/duolog/duolog/internal/ticks"
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/protocol/peer"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/raftlog/integrity"
 	"github.com/duolog/duolog/rocketcore"
@@ -20,90 +16,9 @@ import (
 // Package raftlog detects and repairs corruption. The node transports its requests, reopens a replica whose files were
 // replaced, and keeps a replica that fails to open out of service during the repair.
 
-var _ raftlog.RepairTransport = (*transport)(nil)
-
-// RepairPeers returns all other nodes: a node whose metadata log is corrupt cannot look up which of them has a replica.
-func (t *transport) RepairPeers() (peers []raftlog.RepairPeer) {
-	nodes := t.p.others()
-	if t.p.b.metadata.Load() == nil {
-		nodes = t.p.discoverNodes()
-	}
-	for _, node := range nodes {
-		peers = append(peers, func(ctx context.Context, request []byte) ([]byte, error) {
-			return t.p.mesh.Call(ctx, node, serviceRepair, true, append(t.uid[:len(t.uid):len(t.uid)], request...))
-		})
-	}
-	return peers
-}
-
-// nodeListTimeout limits the request for another node's node list.
-const nodeListTimeout = time.Second
-
-// discoverNodes returns all other nodes while this node has no metadata: the configured ones, and those that they know.
-// A node that joined later may be the leader, or a voter whose term the repair must confirm.
-func (p *peers) discoverNodes() []int32 {
-	if len(p.b.opts.Cluster.Bootstrap) > 0 {
-		p.bootstrapAddress(p.b.opts.NodeID) // discovers the nodes at the bootstrap addresses
-	}
-	ctx, cancel := context.WithTimeout(p.b.ctx, nodeListTimeout)
-	defer cancel()
-	nodes := p.others()
-	lists := make([][]byte, len(nodes))
-	var calls sync.WaitGroup
-	for i, node := range nodes {
-		// A node that is down or runs an earlier release contributes nothing.
-		calls.Go(func() { lists[i], _ = p.mesh.Call(ctx, node, serviceNodes, false, nil) })
-	}
-	calls.Wait()
-	for _, list := range lists {
-		for ; len(list) >= 4; list = list[4:] {
-			nodes = append(nodes, int32(binary.LittleEndian.Uint32(list)))
-		}
-	}
-	slices.Sort(nodes)
-	return slices.DeleteFunc(slices.Compact(nodes), func(n int32) bool { return n == p.b.opts.NodeID })
-}
-
-// handleNodes serves the ids of all other nodes that this node knows.
-func (p *peers) handleNodes(context.Context, peer.Identity, []byte) (list []byte, _ error) {
-	for _, node := range p.others() {
-		list = binary.LittleEndian.AppendUint32(list, uint32(node))
-	}
-	return list, nil
-}
-
-// serveRepair passes a repair request to the log that it names.
-func (p *peers) serveRepair(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
-	var uid raftlog.UID
-	if copy(uid[:], body) < len(uid) {
-		return nil, errors.New("the repair request is truncated")
-	}
-	if log := p.log(uid); log != nil {
-		return log.ServeRepair(ctx, body[len(uid):])
-	}
-	return raftlog.ServeClosedRepair(p.b.integrity, p.b.opts.FS, uid, body[len(uid):])
-}
-
-// errCorruptReplica rejects a leadership transfer to a corrupt replica.
-var errCorruptReplica = errors.New("the replica has a corrupt file")
-
-// checkReplica returns an error if the replica of the log with this uid is corrupt. Builds before 0.1.0 send no uid;
-// then any corrupt replica counts.
-func (p *peers) checkReplica(uid []byte) error {
-	corrupt := len(p.b.integrity.Corruptions()) > 0
-	if len(uid) == len(raftlog.UID{}) {
-		log := p.log(raftlog.UID(uid))
-		corrupt = log != nil && log.Corrupt()
-	}
-	if corrupt {
-		return errCorruptReplica
-	}
-	return nil
-}
-
 // canRepair reports whether err is corruption that another node may be able to repair.
 func (s *shards) canRepair(err error) bool {
-	return integrity.IsCorrupt(err) && s.b.peers != nil && len(s.b.peers.others()) > 0
+	return integrity.IsCorrupt(err) && s.b.peers != nil && len(s.b.peers.Others()) > 0
 }
 
 // setRepairing sets whether a shard is under repair, during which follow does not open it.
@@ -127,7 +42,7 @@ func (s *shards) isRepairing(id image.ShardID) bool {
 func (s *shards) reopen(ctx context.Context, shard *image.Shard, store *rocketcore.Store) {
 	s.setRepairing(shard.ID, true)
 	defer s.setRepairing(shard.ID, false)
-	s.b.peers.detach(raftlog.UID(shard.UID))
+	s.b.peers.Detach(raftlog.UID(shard.UID))
 	s.remove(shard.ID)
 	if err := store.Close(); err != nil {
 		s.failShard(shard.ID, fmt.Errorf("shard %s: %w", shard.Name, err))

@@ -223,13 +223,13 @@ func TestCorruptReplicaRejectsLeadership(t *testing.T) {
 	for id, other := range *s.nodes[0].shards.open.Load() {
 		await(t, fmt.Sprintf("node 1 accepts shard %d only if it is sound", id), func() bool {
 			uid := other.Log().UID()
-			report, err := s.nodes[1].peers.fitnessOf(testContext(t), 1, fitnessRequest{Log: uid[:]})
-			legacy := s.nodes[1].peers.legacyFitnessOf(testContext(t), 1, fitnessRequest{Log: uid[:]})
+			report, err := s.nodes[1].fitnessOf(testContext(t), 1, fitnessRequest{Log: uid[:]})
+			legacy := s.nodes[1].legacyFitnessOf(testContext(t), 1, fitnessRequest{Log: uid[:]})
 			sound := other != store
 			return err == nil && (report.Declines == "") == sound && (legacy.Declines == "") == sound
 		})
 	}
-	if s.nodes[0].peers.checkReplica(nil) == nil {
+	if s.nodes[0].peers.CheckReplica(nil) == nil {
 		t.Error("a leader of an earlier release would hand the shard back")
 	}
 }

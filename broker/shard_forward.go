@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/duolog/duolog/broker/peers"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/peer"
 	"github.com/duolog/duolog/rocketcore"
@@ -36,7 +37,7 @@ func (s *shards) forward(id image.ShardID) rocketcore.Forward {
 			return rocketcore.ErrNotLeader // leadership is changing
 		}
 		request := append(binary.LittleEndian.AppendUint32(nil, uint32(id)), kind, version)
-		response, err := s.b.peers.mesh.Call(ctx, int32(leader), serviceShard, false, append(request, body...))
+		response, err := s.b.peers.Mesh().Call(ctx, int32(leader), peers.ServiceShard, false, append(request, body...))
 		switch {
 		case errors.Is(err, peer.ErrUnreachable), errors.Is(err, peer.ErrBusy):
 			return fmt.Errorf("%w: %w", rocketcore.ErrNotLeader, err)

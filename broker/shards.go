@@ -148,7 +148,7 @@ func (s *shards) drop(shard *image.Shard) (err error) {
 	if store, isOpen := s.store(shard.ID); isOpen {
 		s.remove(shard.ID)
 		if s.b.peers != nil {
-			s.b.peers.detach(raftlog.UID(shard.UID))
+			s.b.peers.Detach(raftlog.UID(shard.UID))
 		}
 		err = store.Close()
 	}

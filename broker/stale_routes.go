@@ -55,7 +55,7 @@ func (b *Broker) hasLeaderElsewhere(ctx context.Context) bool {
 		if leader == b.id() {
 			continue
 		}
-		report, err := b.peers.fitnessOf(ctx, leader, fitnessRequest{Log: uid[:]})
+		report, err := b.fitnessOf(ctx, leader, fitnessRequest{Log: uid[:]})
 		if err == nil && report.Declines == "" {
 			return true
 		}

@@ -1,6 +1,7 @@
 package health
 
-// Condition debounces the log messages of a periodic check.
+// Condition debounces the log messages of a periodic check. Counting checks instead of time keeps a paused process
+// from reporting the transient state that it sees when it resumes.
 type Condition struct {
 	checks int    // consecutive unhealthy checks
 	logged string // the reason that was logged last; "" if there is none

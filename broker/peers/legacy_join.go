@@ -1,4 +1,4 @@
-package broker
+package peers
 
 import (
 	"context"
@@ -21,8 +21,8 @@ func isLegacyJoinService(err error) bool {
 
 // checkLegacyJoin handles the admission of an older node, which sends no security profile. A secured cluster admits it
 // only until all its nodes are upgraded, so that a disk can be replaced during a rolling upgrade.
-func (p *peers) checkLegacyJoin(ctx context.Context, from peer.Identity, body []byte) error {
-	meta := p.b.metadata.Load()
+func (p *Network) checkLegacyJoin(ctx context.Context, from peer.Identity, body []byte) error {
+	meta := p.metadata()
 	if len(body) == 0 || from.Cluster != "" || meta == nil { // not the admission of a new node
 		return nil
 	}
@@ -32,7 +32,7 @@ func (p *peers) checkLegacyJoin(ctx context.Context, from peer.Identity, body []
 	}
 	rejected := controller.ComparesSecurity(meta.Image())
 	if _, ok := p.joinWarnings.Allow(time.Now()); ok {
-		p.b.log.Warn("joining node runs an older version and does not report its security settings", "node", from.Node,
+		p.logger.Warn("joining node runs an older version and does not report its security settings", "node", from.Node,
 			"rejected", rejected)
 	}
 	if rejected {

@@ -1,4 +1,4 @@
-package broker
+package peers
 
 import (
 	"context"
@@ -30,9 +30,9 @@ func (t *transport) FetchFile(from raftlog.ReplicaID, file string, off int64, bu
 	request := append(make([]byte, 0, fileHead+len(file)), t.uid[:]...)
 	request = binary.LittleEndian.AppendUint64(request, uint64(off))
 	request = binary.LittleEndian.AppendUint32(request, uint32(len(buf)))
-	ctx, cancel := context.WithTimeout(t.p.b.ctx, fileTimeout)
+	ctx, cancel := context.WithTimeout(t.p.ctx, fileTimeout)
 	defer cancel()
-	part, err := t.p.mesh.Call(ctx, int32(node), serviceFiles, true, append(request, file...))
+	part, err := t.p.mesh.Call(ctx, int32(node), ServiceFiles, true, append(request, file...))
 	if err != nil {
 		return 0, err
 	}
@@ -43,7 +43,7 @@ func (t *transport) FetchFile(from raftlog.ReplicaID, file string, off int64, bu
 }
 
 // handleFileRead reads a chunk of a snapshot file for another node.
-func (p *peers) handleFileRead(_ context.Context, _ peer.Identity, body []byte) ([]byte, error) {
+func (p *Network) handleFileRead(_ context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	if len(body) < fileHead {
 		return nil, errors.New("file request is truncated")
 	}

@@ -1,4 +1,4 @@
-package broker
+package peers
 
 import (
 	"context"
@@ -27,12 +27,12 @@ import (
 // cluster is waiting for it. So the name must be this node's own, and no member of a cluster may have connected during
 // a grace period.
 
-// discovery returns the function with which a new node discovers its cluster, or nil if the voters are configured.
-func (b *Broker) discovery() func(context.Context) (kraft.Discovery, error) {
+// Discovery returns the function with which a new node discovers its cluster, or nil if the voters are configured. p is
+// nil for a node without a controller listener.
+func Discovery(o *config.Options, p *Network) func(context.Context) (kraft.Discovery, error) {
 	never := func(format string, args ...any) func(context.Context) (kraft.Discovery, error) {
 		return func(context.Context) (kraft.Discovery, error) { return kraft.Discovery{}, fmt.Errorf(format, args...) }
 	}
-	o := &b.opts
 	if len(o.Cluster.Voters) > 0 {
 		for _, address := range o.Cluster.Bootstrap {
 			if !slices.ContainsFunc(o.Cluster.Voters, func(v config.Voter) bool {
@@ -47,11 +47,11 @@ func (b *Broker) discovery() func(context.Context) (kraft.Discovery, error) {
 	switch {
 	case len(o.Cluster.Bootstrap) == 0:
 		return nil
-	case b.peers == nil:
+	case p == nil:
 		return never("controller.quorum.bootstrap.servers is set, but listeners has no %s listener for connections "+
 			"between nodes", config.Controller)
 	}
-	return b.peers.discover
+	return p.discover
 }
 
 // probeResult is the identity of the node at an address.
@@ -62,10 +62,10 @@ type probeResult struct {
 }
 
 // probe queries the identity at every bootstrap address and records each node's address.
-func (p *peers) probe(ctx context.Context) []probeResult {
-	all := make([]probeResult, len(p.b.opts.Cluster.Bootstrap))
+func (p *Network) probe(ctx context.Context) []probeResult {
+	all := make([]probeResult, len(p.opts.Cluster.Bootstrap))
 	var wg sync.WaitGroup
-	for i, address := range p.b.opts.Cluster.Bootstrap {
+	for i, address := range p.opts.Cluster.Bootstrap {
 		wg.Go(func() {
 			identity, err := p.mesh.Identify(ctx, address)
 			all[i] = probeResult{address, identity, err}
@@ -93,7 +93,7 @@ func (p *peers) probe(ctx context.Context) []probeResult {
 const singleNodeGrace = 1500 * time.Millisecond
 
 // discover looks for an existing cluster, or for the nodes with which to bootstrap one.
-func (p *peers) discover(ctx context.Context) (d kraft.Discovery, err error) {
+func (p *Network) discover(ctx context.Context) (d kraft.Discovery, err error) {
 	self := p.mesh.Identity()
 	var missing []string
 	at := map[int32]probeResult{}
@@ -115,10 +115,10 @@ func (p *peers) discover(ctx context.Context) (d kraft.Discovery, err error) {
 		at[f.Node] = f
 		d.Nodes = append(d.Nodes, image.NodeID(f.Node))
 	}
-	if _, listed := at[self.Node]; listed && p.b.opts.Role == image.BrokerRole {
+	if _, listed := at[self.Node]; listed && p.opts.Role == image.BrokerRole {
 		missing = append(missing,
 			fmt.Sprintf("node %d has process.roles=broker and cannot vote: list only controllers", self.Node))
-	} else if listed && len(p.b.opts.Cluster.Bootstrap) == 1 {
+	} else if listed && len(p.opts.Cluster.Bootstrap) == 1 {
 		missing = append(missing, p.singleNodeBlockers()...)
 	}
 	d.Missing = strings.Join(missing, "; ")
@@ -127,22 +127,22 @@ func (p *peers) discover(ctx context.Context) (d kraft.Discovery, err error) {
 
 // singleNodeBlockers returns the reasons not to bootstrap a single-node cluster although the only bootstrap address
 // resolves to this node.
-func (p *peers) singleNodeBlockers() []string {
+func (p *Network) singleNodeBlockers() []string {
 	p.mu.RLock()
 	caller := p.caller
 	p.mu.RUnlock()
-	address := p.b.opts.Cluster.Bootstrap[0]
+	address := p.opts.Cluster.Bootstrap[0]
 	switch {
 	case caller.Cluster != "":
 		return []string{
 			fmt.Sprintf("node %d of cluster %s expects node %d at this address: add that node's address to "+
 				"controller.quorum.bootstrap.servers so that this node rejoins its cluster", caller.Node,
-				caller.Cluster, p.b.opts.NodeID),
+				caller.Cluster, p.opts.NodeID),
 		}
-	case !p.b.opts.IsOwnAddress(address):
+	case !p.opts.IsOwnAddress(address):
 		return []string{
 			fmt.Sprintf("%s resolves to this node but may also resolve to others: list each node by its own address, "+
-				"or set controller.quorum.voters=%d@%s for a single-node cluster", address, p.b.opts.NodeID, address),
+				"or set controller.quorum.voters=%d@%s for a single-node cluster", address, p.opts.NodeID, address),
 		}
 	case time.Since(p.began) < singleNodeGrace:
 		return []string{"waiting for connections from an existing cluster"}
@@ -154,13 +154,13 @@ func (p *peers) singleNodeBlockers() []string {
 // responded once.
 const compareInterval = 10 * time.Second
 
-// checkClusterIDs warns about nodes in controller.quorum.bootstrap.servers that belong to another cluster. Clusters
+// CheckClusterIDs warns about nodes in controller.quorum.bootstrap.servers that belong to another cluster. Clusters
 // cannot be merged.
-func (p *peers) checkClusterIDs(ctx context.Context) {
+func (p *Network) CheckClusterIDs(ctx context.Context) {
 	responded := map[string]bool{}
 	p.warnOtherClusters(ctx, responded)
 	for range ticks.Every(ctx, compareInterval) {
-		if len(responded) == len(p.b.opts.Cluster.Bootstrap) {
+		if len(responded) == len(p.opts.Cluster.Bootstrap) {
 			return
 		}
 		p.warnOtherClusters(ctx, responded)
@@ -168,14 +168,14 @@ func (p *peers) checkClusterIDs(ctx context.Context) {
 }
 
 // warnOtherClusters probes all addresses, and records those that responded with a cluster id.
-func (p *peers) warnOtherClusters(ctx context.Context, responded map[string]bool) {
+func (p *Network) warnOtherClusters(ctx context.Context, responded map[string]bool) {
 	for _, f := range p.probe(ctx) {
 		if f.err != nil || responded[f.address] || f.Cluster == "" {
 			continue
 		}
 		responded[f.address] = true
-		if own := p.b.ClusterID(); f.Cluster != own {
-			p.b.log.Warn("controller.quorum.bootstrap.servers lists a node of another cluster; to form one cluster, "+
+		if own := p.metadata().Image().ClusterID(); f.Cluster != own {
+			p.logger.Warn("controller.quorum.bootstrap.servers lists a node of another cluster; to form one cluster, "+
 				"restart one of the nodes with an empty data directory", "address", f.address, "node", f.Node,
 				"its_cluster", f.Cluster, "this_cluster", own)
 		}
@@ -190,15 +190,15 @@ const (
 
 // bootstrapAddress returns a node's address in controller.quorum.bootstrap.servers. This address is still valid when a
 // whole cluster restarts at addresses other than the registered ones.
-func (p *peers) bootstrapAddress(node int32) (address string, known bool) {
+func (p *Network) bootstrapAddress(node int32) (address string, known bool) {
 	p.mu.Lock()
-	again := len(p.b.opts.Cluster.Bootstrap) > 0 && time.Since(p.lastProbe) > probeInterval
+	again := len(p.opts.Cluster.Bootstrap) > 0 && time.Since(p.lastProbe) > probeInterval
 	if again {
 		p.lastProbe = time.Now()
 	}
 	p.mu.Unlock()
 	if again {
-		ctx, cancel := context.WithTimeout(p.b.ctx, probeTimeout)
+		ctx, cancel := context.WithTimeout(p.ctx, probeTimeout)
 		defer cancel()
 		p.probe(ctx)
 	}

@@ -1,4 +1,4 @@
-package broker
+package peers
 
 import (
 	"context"
@@ -105,12 +105,11 @@ func (k *addressBook) lookup(node int32) (inUse, failed string) {
 	return k.inUse[node], k.failed[node]
 }
 
-// announce sends this node's address to the other nodes until ctx is done.
-func (p *peers) announce(ctx context.Context) {
-	address := p.b.listeners.PeerAddress()
+// Announce sends this node's address to the other nodes until ctx is done.
+func (p *Network) Announce(ctx context.Context) {
 	round := 0
 	for range ticks.Every(ctx, announceInterval) {
-		meta := p.b.metadata.Load()
+		meta := p.metadata()
 		if meta == nil {
 			continue
 		}
@@ -120,19 +119,19 @@ func (p *peers) announce(ctx context.Context) {
 			continue
 		}
 		var calls sync.WaitGroup
-		for _, node := range p.others() {
+		for _, node := range p.Others() {
 			if _, registered := meta.Image().Node(image.NodeID(node)); registered || !settled {
-				calls.Go(func() { p.announceTo(ctx, node, address) })
+				calls.Go(func() { p.announceTo(ctx, node, p.own) })
 			}
 		}
 		calls.Wait()
 	}
 }
 
-func (p *peers) announceTo(ctx context.Context, node int32, own string) {
+func (p *Network) announceTo(ctx context.Context, node int32, own string) {
 	ctx, cancel := context.WithTimeout(ctx, addressLookupTimeout)
 	defer cancel()
-	response, err := p.mesh.Call(ctx, node, serviceAnnounce, false, []byte(own))
+	response, err := p.mesh.Call(ctx, node, ServiceAnnounce, false, []byte(own))
 	if peer.NotJoined(err) {
 		// A new node with the same id has taken over the address. It accepts connections, as a node whose disk was
 		// replaced must.
@@ -151,7 +150,7 @@ func (p *peers) announceTo(ctx context.Context, node int32, own string) {
 }
 
 // handleAnnounce records a node's address, and responds with the addresses of the others.
-func (p *peers) handleAnnounce(_ context.Context, from peer.Identity, body []byte) ([]byte, error) {
+func (p *Network) handleAnnounce(_ context.Context, from peer.Identity, body []byte) ([]byte, error) {
 	if _, _, err := net.SplitHostPort(string(body)); err != nil || len(body) > image.MaxNameBytes {
 		return nil, errors.New("announcement has no valid address")
 	}
@@ -159,8 +158,8 @@ func (p *peers) handleAnnounce(_ context.Context, from peer.Identity, body []byt
 	return json.Marshal(p.book.recent())
 }
 
-func (p *peers) recordAddress(node int32, address string, direct bool) {
-	if node == p.b.opts.NodeID {
+func (p *Network) recordAddress(node int32, address string, direct bool) {
+	if node == p.opts.NodeID {
 		return
 	}
 	// A node that has not moved stays at its configured address, which may be a proxy or another network.
@@ -171,7 +170,7 @@ func (p *peers) recordAddress(node int32, address string, direct bool) {
 }
 
 // switchAddress records that a node is not at an address, and reports whether its announced address is used instead.
-func (p *peers) switchAddress(node int32, failed string) bool {
+func (p *Network) switchAddress(node int32, failed string) bool {
 	announced := p.book.fail(node, failed)
 	if announced == "" {
 		return false
@@ -179,27 +178,27 @@ func (p *peers) switchAddress(node int32, failed string) bool {
 	if skipped, ok := p.switchLog.AllowUpTo(time.Now(), 5); ok {
 		attributes := []any{"node", node, "previous", failed, "address", announced, "suppressed", skipped}
 		if configured, _ := p.configuredAddress(node); configured != "" && configured == failed {
-			p.b.log.Warn("peer is unreachable at its configured address; trying the address that it announced. If "+
+			p.logger.Warn("peer is unreachable at its configured address; trying the address that it announced. If "+
 				"the address has changed, update controller.quorum.voters", attributes...)
 		} else {
-			p.b.log.Info("peer has announced a new address", attributes...)
+			p.logger.Info("peer has announced a new address", attributes...)
 		}
 	}
 	return true
 }
 
 // configuredAddress returns a node's address in controller.quorum.voters.
-func (p *peers) configuredAddress(node int32) (string, bool) {
-	i := slices.IndexFunc(p.b.opts.Cluster.Voters, func(v config.Voter) bool { return v.NodeID == node })
+func (p *Network) configuredAddress(node int32) (string, bool) {
+	i := slices.IndexFunc(p.opts.Cluster.Voters, func(v config.Voter) bool { return v.NodeID == node })
 	if i < 0 {
 		return "", false
 	}
-	return p.b.opts.Cluster.Voters[i].Address, true
+	return p.opts.Cluster.Voters[i].Address, true
 }
 
 // storedAddress returns a node's address from its registration, or from its admission to the quorum.
-func (p *peers) storedAddress(node int32) (string, bool) {
-	meta := p.b.metadata.Load()
+func (p *Network) storedAddress(node int32) (string, bool) {
+	meta := p.metadata()
 	if meta == nil {
 		return "", false
 	}
@@ -220,7 +219,7 @@ func (p *peers) storedAddress(node int32) (string, bool) {
 
 // addressAdvice names the addresses at which nodes were not found, and the setting that corrects them. It is meant to
 // be appended to a description of the failure.
-func (p *peers) addressAdvice(nodes ...image.NodeID) string {
+func (p *Network) addressAdvice(nodes ...image.NodeID) string {
 	var tried []string
 	for _, node := range nodes {
 		if _, failed := p.book.lookup(int32(node)); failed != "" {
@@ -231,7 +230,7 @@ func (p *peers) addressAdvice(nodes ...image.NodeID) string {
 		return ""
 	}
 	setting := "controller.quorum.voters"
-	if len(p.b.opts.Cluster.Voters) == 0 {
+	if len(p.opts.Cluster.Voters) == 0 {
 		setting = "controller.quorum.bootstrap.servers"
 	}
 	return fmt.Sprintf(" (tried %s; if an address has changed, list the current one in %s)", strings.Join(tried, ","),

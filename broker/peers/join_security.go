@@ -1,4 +1,4 @@
-package broker
+package peers
 
 import (
 	"context"
@@ -39,12 +39,12 @@ type joinResponse struct {
 	Body       []byte   `json:"body,omitempty"`
 }
 
-// errWeakerSecurity means that the cluster has rejected this node.
-var errWeakerSecurity = errors.New("its security settings are weaker than the cluster's")
+// ErrWeakerSecurity means that the cluster has rejected this node.
+var ErrWeakerSecurity = errors.New("its security settings are weaker than the cluster's")
 
 // requestJoin sends a request to the join service on behalf of a node without a cluster. A rejection stops the node.
-func (p *peers) requestJoin(ctx context.Context, to int32, body []byte) ([]byte, error) {
-	request, err := json.Marshal(joinRequest{p.b.now().SecurityProfile(), body})
+func (p *Network) requestJoin(ctx context.Context, to int32, body []byte) ([]byte, error) {
+	request, err := json.Marshal(joinRequest{p.now().SecurityProfile(), body})
 	if err != nil {
 		return nil, err
 	}
@@ -60,8 +60,8 @@ func (p *peers) requestJoin(ctx context.Context, to int32, body []byte) ([]byte,
 		return nil, fmt.Errorf("invalid join response from node %d: %w", to, err)
 	case len(response.Weaknesses) > 0:
 		err := fmt.Errorf("node %d rejected this node because %w: %s; start it with the security settings of the "+
-			"other nodes", to, errWeakerSecurity, text.Message(strings.Join(response.Weaknesses, "; ")))
-		p.b.fail(err)
+			"other nodes", to, ErrWeakerSecurity, text.Message(strings.Join(response.Weaknesses, "; ")))
+		p.fail(err)
 		return nil, err
 	case response.Error != "":
 		return nil, &peer.RemoteError{Node: to, Message: response.Error}
@@ -70,7 +70,7 @@ func (p *peers) requestJoin(ctx context.Context, to int32, body []byte) ([]byte,
 }
 
 // guardJoin returns the handler of the join service, which passes acceptable requests to serve.
-func (p *peers) guardJoin(serve func(context.Context, []byte) ([]byte, error)) peer.Handler {
+func (p *Network) guardJoin(serve func(context.Context, []byte) ([]byte, error)) peer.Handler {
 	return func(ctx context.Context, from peer.Identity, body []byte) ([]byte, error) {
 		if len(body) == 0 || body[0] != joinMarker {
 			if err := p.checkLegacyJoin(ctx, from, body); err != nil {
@@ -86,7 +86,7 @@ func (p *peers) guardJoin(serve func(context.Context, []byte) ([]byte, error)) p
 		if weaknesses := p.weaknesses(ctx, from.Node, &request.Security); len(weaknesses) > 0 {
 			p.joinRejections.Inc()
 			if skipped, ok := p.joinWarnings.Allow(time.Now()); ok {
-				p.b.log.Warn("join rejected: the node's security settings are weaker than the cluster's", "node",
+				p.logger.Warn("join rejected: the node's security settings are weaker than the cluster's", "node",
 					from.Node, "weaknesses", strings.Join(weaknesses, "; "), "rejected_since_last_line", skipped)
 			}
 			return json.Marshal(joinResponse{Weaknesses: weaknesses})
@@ -100,8 +100,8 @@ func (p *peers) guardJoin(serve func(context.Context, []byte) ([]byte, error)) p
 }
 
 // weaknesses compares a node's profile with the other nodes. It returns nil if the node is as strict as any of them.
-func (p *peers) weaknesses(ctx context.Context, node int32, profile *config.SecurityProfile) (fewest []string) {
-	if own := p.b.now().SecurityProfile(); node != p.b.opts.NodeID && own.Broker && profile.Weaknesses(&own) == nil {
+func (p *Network) weaknesses(ctx context.Context, node int32, profile *config.SecurityProfile) (fewest []string) {
+	if own := p.now().SecurityProfile(); node != p.opts.NodeID && own.Broker && profile.Weaknesses(&own) == nil {
 		return nil // no other node needs to be queried
 	}
 	for _, member := range p.referenceProfiles(ctx, node) {
@@ -121,21 +121,21 @@ const securityQueryTimeout = time.Second
 
 // referenceProfiles returns the profiles of the responding brokers except one node, or those of the dedicated
 // controllers if no broker responds.
-func (p *peers) referenceProfiles(ctx context.Context, except int32) (profiles []config.SecurityProfile) {
+func (p *Network) referenceProfiles(ctx context.Context, except int32) (profiles []config.SecurityProfile) {
 	ctx, cancel := context.WithTimeout(ctx, securityQueryTimeout)
 	defer cancel()
 	var others []int32
-	if p.b.metadata.Load() != nil {
-		others = slices.DeleteFunc(p.others(), func(node int32) bool { return node == except })
+	if p.metadata() != nil {
+		others = slices.DeleteFunc(p.Others(), func(node int32) bool { return node == except })
 	}
 	responses := make([][]byte, len(others))
 	var wg sync.WaitGroup
 	for i, node := range others {
-		wg.Go(func() { responses[i], _ = p.mesh.Call(ctx, node, serviceSecurity, false, nil) }) // nil on failure
+		wg.Go(func() { responses[i], _ = p.mesh.Call(ctx, node, ServiceSecurity, false, nil) }) // nil on failure
 	}
 	wg.Wait()
-	if except != p.b.opts.NodeID {
-		profiles = append(profiles, p.b.now().SecurityProfile())
+	if except != p.opts.NodeID {
+		profiles = append(profiles, p.now().SecurityProfile())
 	}
 	for _, response := range responses {
 		var profile config.SecurityProfile
@@ -150,15 +150,15 @@ func (p *peers) referenceProfiles(ctx context.Context, except int32) (profiles [
 }
 
 // handleSecurity returns this node's profile.
-func (p *peers) handleSecurity(context.Context, peer.Identity, []byte) ([]byte, error) {
-	return json.Marshal(p.b.now().SecurityProfile())
+func (p *Network) handleSecurity(context.Context, peer.Identity, []byte) ([]byte, error) {
+	return json.Marshal(p.now().SecurityProfile())
 }
 
-// warnIfWeaker logs a warning if this member has started with weaker settings than all other nodes.
-func (p *peers) warnIfWeaker(ctx context.Context) {
-	own := p.b.now().SecurityProfile()
-	if weaknesses := p.weaknesses(ctx, p.b.opts.NodeID, &own); len(weaknesses) > 0 {
-		p.b.log.Warn("security settings are weaker than those of all other nodes, so clients can bypass them through "+
+// WarnIfWeaker logs a warning if this member has started with weaker settings than all other nodes.
+func (p *Network) WarnIfWeaker(ctx context.Context) {
+	own := p.now().SecurityProfile()
+	if weaknesses := p.weaknesses(ctx, p.opts.NodeID, &own); len(weaknesses) > 0 {
+		p.logger.Warn("security settings are weaker than those of all other nodes, so clients can bypass them through "+
 			"this node", "weaknesses", strings.Join(weaknesses, "; "))
 	}
 }
