@@ -50,7 +50,7 @@ func newAPI(b *Broker) (*API, error) {
 func (a *API) open() {
 	a.relays = rpc.Provide(a.b.calls, "kafka relay", a.serveRelay).Bulk()
 	a.b.stats.Serve(a.localStats)
-	if a.b.isBroker() {
+	if a.b.opts.IsBroker() {
 		a.b.run(a.b.stats.Sample)
 	}
 	a.ready.Store(true)
@@ -118,7 +118,7 @@ func (a *API) authorizeCluster(c route.Caller, o image.Operation) error {
 func (b *Broker) ConsoleURL() string {
 	d := b.listeners.First(config.HTTP)
 	access := b.now().HTTP.APIAccess
-	if d == nil || b.api == nil || !b.isBroker() || access == config.AccessOff {
+	if d == nil || b.api == nil || !b.opts.IsBroker() || access == config.AccessOff {
 		return ""
 	}
 	l, port := d.Listener, d.BoundPort()

@@ -30,7 +30,7 @@ func (a *API) Admit(r *http.Request) (route.Caller, error) {
 		return route.Caller{},
 			fmt.Errorf("%w %.100q: add it to http.api.hosts, or use the IP address", httpserver.ErrUnknownHost,
 				r.Host)
-	case !a.b.isBroker():
+	case !a.b.opts.IsBroker():
 		return route.Caller{}, fmt.Errorf("%w: this node is only a controller; send the request to a broker",
 			ErrNotReady)
 	}

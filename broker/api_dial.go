@@ -88,7 +88,7 @@ func (a *API) relay(c route.Caller, to image.NodeID, conn net.Conn) {
 }
 
 func (a *API) serveRelay(ctx context.Context, _ rpc.Origin, r *relayRequest) (rpc.Bytes, error) {
-	if !a.b.isBroker() {
+	if !a.b.opts.IsBroker() {
 		return nil, ErrNotReady
 	}
 	conn := a.connect(r.Caller)

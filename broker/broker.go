@@ -13,6 +13,7 @@ import (
 
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/fitness"
 	"github.com/duolog/duolog/broker/health"
 	"github.com/duolog/duolog/broker/httpserver"
 	"github.com/duolog/duolog/broker/listeners"
@@ -39,9 +40,8 @@ type Broker struct {
 	log        *slog.Logger
 	metrics    *metrics.Registry
 	health     *health.State
-	contact    contact
 	dirs       *logdirs.Set
-	disks      map[*logdirs.Dir]*diskFitness
+	fitness    *fitness.Monitor
 	integrity  *integrity.Tracker
 	scrubber   *scrub.Scrubber
 	settings   *settings.Live
@@ -112,10 +112,6 @@ func openOnce(ctx context.Context, o config.Options, web func(*API) http.Handler
 	b.dirs = logdirs.New(logdirs.Config{
 		Options: &b.opts, Current: b.now, Identity: func() kraft.Identity { return b.meta.Identity() },
 	})
-	b.disks = map[*logdirs.Dir]*diskFitness{}
-	for _, d := range b.dirs.All() {
-		b.disks[d] = &diskFitness{activity: &d.Activity}
-	}
 	b.integrity = newIntegrity(&b.opts, b.metrics)
 	b.scrubber = scrub.New(b.now, b.log, b.metrics)
 	b.logins = login.New(b.now, b.imageOrEmpty, b.log)
@@ -176,10 +172,11 @@ func (b *Broker) open(ctx context.Context) error {
 	b.dirs.RegisterMetrics(b.metrics)
 	b.listeners.RegisterCertificateMetric()
 	b.connectPeers()
+	b.fitness = fitness.New(fitness.Config{
+		Options: &b.opts, Metadata: b.metadata.Load, Dirs: b.dirs, Peers: b.peers, Health: b.health,
+	})
 	b.backups = &backups.Server{Copies: newCopies(b), Options: &b.opts, Current: b.now}
 	if b.peers != nil {
-		b.peers.Mesh().Handle(peers.ServiceDiskSpace, b.handleDiskSpace)
-		b.peers.Mesh().Handle(peers.ServiceFitness, b.handleFitness)
 		b.peers.Open()
 	}
 	if b.remote, err = openRemote(b); err != nil {
@@ -200,10 +197,10 @@ func (b *Broker) open(ctx context.Context) error {
 	b.meta = meta
 	b.metadata.Store(meta)
 	for _, d := range b.dirs.All() {
-		b.run(func(ctx context.Context) { b.sampleDisk(ctx, d) })
-		b.run(func(ctx context.Context) { b.checkDisk(ctx, d) })
+		b.run(func(ctx context.Context) { b.fitness.SampleDisk(ctx, d) })
+		b.run(func(ctx context.Context) { b.fitness.CheckDisk(ctx, d) })
 	}
-	b.metrics.Rows(b.reportFitness)
+	b.metrics.Rows(b.fitness.ReportMetrics)
 	stats.RegisterLogStatus(b.metrics, "metadata", meta.Status)
 	b.metrics.GaugeFunc("duolog_metadata_quorum_reached", "1 if this node can reach the leader of the metadata quorum.",
 		func() float64 {
@@ -263,7 +260,7 @@ func (b *Broker) open(ctx context.Context) error {
 		}
 	}
 
-	if b.isBroker() {
+	if b.opts.IsBroker() {
 		b.health.SetPhase("opening the fronts")
 		if b.fronts, err = newFronts(b); err != nil {
 			return err
@@ -276,7 +273,7 @@ func (b *Broker) open(ctx context.Context) error {
 	if err := meta.Show(ctx); err != nil {
 		return err
 	}
-	if b.isBroker() {
+	if b.opts.IsBroker() {
 		b.stats.Attach(b.fronts.service, b.fronts.kafka, b.fronts.clients)
 		b.listeners.Accept(b.handlerFor)
 	}
@@ -284,20 +281,17 @@ func (b *Broker) open(ctx context.Context) error {
 		b.api.open()
 	}
 	if b.peers != nil {
-		b.run(b.checkContact)
-		b.run(func(ctx context.Context) { meta.Log().Lead(ctx, b.yieldQuorum) })
+		b.run(func(ctx context.Context) { b.fitness.CheckContact(ctx, b.shards) })
+		b.run(func(ctx context.Context) { meta.Log().Lead(ctx, b.fitness.YieldQuorum) })
 	}
-	b.health.SetReadinessCheck(b.shards.stopBlocker, b.dataDirUnusable)
+	b.health.SetReadinessCheck(b.shards.stopBlocker, b.fitness.DataDirUnusable)
 	b.health.SetReady()
 	return nil
 }
 
-// isBroker reports whether the node serves clients and hosts shard replicas.
-func (b *Broker) isBroker() bool { return b.opts.Role != image.ControllerRole }
-
 // awaitShards waits for the first shards of a cluster that dedicated controllers bootstrapped.
 func (b *Broker) awaitShards(ctx context.Context) error {
-	for b.isBroker() && !b.meta.HasShards() {
+	for b.opts.IsBroker() && !b.meta.HasShards() {
 		b.health.SetPhase("waiting for other brokers before creating the first shards")
 		select {
 		case <-b.meta.Changed(b.meta.Image().Version()):
@@ -320,7 +314,7 @@ func (b *Broker) quorum() kraft.Config {
 	c.Options.Log.Integrity = b.integrity
 	c.Options.Log.Space, c.Options.Log.UseReserve = b.dirs.Data().Disk.Monitor, true
 	dataDir := b.dirs.Data()
-	c.Options.Log.Activity, c.Options.Log.Unfit = &dataDir.Activity, b.avoidsElections(dataDir)
+	c.Options.Log.Activity, c.Options.Log.Unfit = &dataDir.Activity, b.fitness.AvoidsElections(dataDir)
 	if b.peers != nil {
 		c.Network, c.Address = b.peers, b.listeners.PeerAddress()
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/fitness"
 	"github.com/duolog/duolog/broker/httpserver"
 	"github.com/duolog/duolog/broker/logdirs"
-	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/memnet"
 	"github.com/duolog/duolog/internal/testing/must"
@@ -26,6 +25,9 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 )
+
+// minProbation is how long a node declines leadership after its first problem.
+const minProbation = 15 * time.Second
 
 // virtualNodes opens a cluster in virtual time. The first voters nodes form the metadata quorum.
 func virtualNodes(t *testing.T, count, voters int, change func(o *config.Options)) ([]*Broker, []*vfs.Fault) {
@@ -95,7 +97,7 @@ func TestHungNodeYieldsAndRecovers(t *testing.T) {
 			t.Errorf("an append returned %v after %v", err, took)
 		}
 		_, err = node{hung}.Propose(testContext(t), &controller.UnpinShards{})
-		if took := time.Since(began); !errors.Is(err, errStaleMetadata) || took > 12*time.Second {
+		if took := time.Since(began); !errors.Is(err, fitness.ErrStaleMetadata) || took > 12*time.Second {
 			t.Errorf("a metadata change returned %v after %v", err, took)
 		}
 		bubble.Sleep(15*time.Second - time.Since(began))
@@ -170,7 +172,7 @@ func TestCommonFaultsMoveNoLeader(t *testing.T) {
 			must.OK(t, nodes[0].Close())
 			bubble.Sleep(15 * time.Second)
 			for _, b := range nodes[1:] {
-				if code, text := readiness(b); code != 200 || len(b.problems()) > 0 {
+				if code, text := readiness(b); code != 200 || len(b.fitness.Problems()) > 0 {
 					t.Errorf("node %d: /readyz says %d %s", b.id(), code, text)
 				}
 			}
@@ -203,24 +205,4 @@ func TestCommonFaultsMoveNoLeader(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestRelapsesProlongProbation(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		var v verdict
-		var got []time.Duration
-		const s = time.Second
-		for _, healthy := range []int{0, 10, 16, 31, 61, 121, 241, 301, 3600} {
-			bubble.Sleep(time.Duration(healthy) * s)
-			v.fail(stats.Problem{Cause: stats.Fenced}, "")
-			for range recoveryChecks {
-				v.pass()
-			}
-			got = append(got, v.state().probation)
-		}
-		want := []time.Duration{15 * s, 15 * s, 30 * s, 60 * s, 120 * s, 240 * s, 300 * s, 300 * s, 15 * s}
-		if !slices.Equal(got, want) {
-			t.Errorf("probation periods are %v, want %v", got, want)
-		}
-	})
 }

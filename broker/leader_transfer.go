@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/fitness"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/ticks"
 	"github.com/duolog/duolog/kraft/controller"
@@ -22,7 +23,7 @@ import (
 // A shard's leader transfers leadership in these cases:
 //
 //   - The shard's preferred leader, its first replica, regains leadership once it has been healthy for a while.
-//   - A replica that is unfit to lead (fitness.go) yields to one that is fit, also in the metadata quorum.
+//   - A replica that is unfit to lead (package fitness) yields to one that is fit, also in the metadata quorum.
 //   - A node whose disk is full rejects writes. A replica with free space leads until the node has space again.
 //   - Kafka clients send requests only to leaders, so a node without a Kafka listener yields to a node that has one.
 //     RocketMQ clients can use any node with a RocketMQ listener, which forwards their requests.
@@ -30,30 +31,20 @@ import (
 //     repaired.
 //   - A node that shuts down transfers all its leaderships.
 
-const (
-	// transferInterval is the interval between checks of whether another node should lead.
-	transferInterval = 500 * time.Millisecond
-	// transferTimeout limits one leadership transfer.
-	transferTimeout = 2 * time.Second
-	// handBackAfter is how long a preferred leader must be healthy before it regains leadership.
-	handBackAfter = 3 * time.Second
-	// handBackLag is the maximum lag, in entries, of a transfer target.
-	handBackLag = 100
-	// maxTargetSync is the sync time from which a disk is too slow to be worth an election.
-	maxTargetSync = time.Second
-)
+// handBackAfter is how long a preferred leader must be healthy before it regains leadership.
+const handBackAfter = 3 * time.Second
 
 // transfer moves the shard's leadership whenever another node should lead.
 func (l *leadership) transfer(ctx context.Context) {
 	var healthySince time.Time // zero while the preferred leader cannot lead
 	warned := false            // the warning that Kafka clients cannot reach the shard was logged
-	for range ticks.Every(ctx, transferInterval) {
+	for range ticks.Every(ctx, fitness.TransferInterval) {
 		shard, ok := l.b.meta.Image().Shard(l.id)
 		if !ok {
 			continue
 		}
-		if state := l.b.fitness(l.dir); state.persists {
-			l.transferToAny(ctx, shard, shard.Replicas, "node is unfit to lead", state.problem)
+		if state := l.b.fitness.Of(l.dir); state.Persists {
+			l.transferToAny(ctx, shard, shard.Replicas, "node is unfit to lead", state.Problem)
 			healthySince = time.Time{}
 			continue
 		}
@@ -81,83 +72,12 @@ func (l *leadership) transferToAny(
 	ctx context.Context, shard *image.Shard, replicas []image.Replica, reason string, problem stats.Problem,
 ) {
 	log := l.store.Log()
-	to, found := l.b.successor(ctx, log, l.eligible(replicas), problem)
+	to, found := l.b.fitness.Successor(ctx, log, l.eligible(replicas), problem)
 	if !found {
 		return
 	}
-	err := transferTo(ctx, log, to)
+	err := fitness.TransferTo(ctx, log, to)
 	l.b.log.Warn(reason+": transferring shard leadership", "shard", shard.Name, "node", to.Node, "err", err)
-}
-
-// transferTo transfers a log's leadership on behalf of a leader task, whose context ends when the transfer succeeds.
-func transferTo(ctx context.Context, log *raftlog.Log, to image.Replica) error {
-	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
-	defer cancel()
-	if err := log.Transfer(ctx, raftlog.ReplicaID(to.ID)); !errors.Is(err, raftlog.ErrNotLeader) {
-		return err
-	}
-	return nil
-}
-
-// yieldQuorum runs while this node leads the metadata quorum, and transfers that leadership if the disk of the data
-// directory cannot keep up. The leader of the quorum has none of the other problems.
-func (b *Broker) yieldQuorum(ctx context.Context, _ raftlog.Term) {
-	log, dir := b.meta.Log(), b.dirs.Data()
-	for range ticks.Every(ctx, transferInterval) {
-		state := b.disks[dir].verdict.state()
-		reason := "node is unfit to lead"
-		switch {
-		case state.persists:
-		case log.Stalled() && dir.Disk.Monitor.Waiting() > 0:
-			reason = "disk full"
-		default:
-			continue
-		}
-		if to, found := b.successor(ctx, log, b.quorumReplicas(), state.problem); found {
-			err := transferTo(ctx, log, to)
-			b.log.Warn(reason+": transferring metadata quorum leadership", "node", to.Node, "err", err)
-		}
-	}
-}
-
-// quorumReplicas returns the replicas of the metadata log.
-func (b *Broker) quorumReplicas() (replicas []image.Replica) {
-	if q, known := b.meta.Image().Quorum(); known {
-		for _, m := range q.Members {
-			replicas = append(replicas, image.Replica{Node: m.Node, ID: m.Replica})
-		}
-	}
-	return replicas
-}
-
-// successor returns the first of a log's replicas that can take over. One on probation is the last resort. If this
-// node's problem is its disk, the successor's disk must be better.
-func (b *Broker) successor(
-	ctx context.Context, log *raftlog.Log, replicas []image.Replica, problem stats.Problem,
-) (best image.Replica, found bool) {
-	for _, r := range replicas {
-		report, ok := b.candidate(ctx, log, r)
-		switch {
-		case !ok, problem.Dir != "" && report.SyncTime >= maxTargetSync:
-		case !report.Probation:
-			return r, true
-		case !found:
-			best, found = r, true
-		}
-	}
-	return best, found
-}
-
-// candidate returns the report of another replica if it is a voter, is caught up enough to lead immediately, and does
-// not decline.
-func (b *Broker) candidate(ctx context.Context, log *raftlog.Log, r image.Replica) (*fitnessReport, bool) {
-	p := log.Progress()[raftlog.ReplicaID(r.ID)]
-	if r.Node == b.id() || !p.Active || p.Learner || p.Match+handBackLag < log.Last() {
-		return nil, false
-	}
-	uid := log.UID()
-	report, err := b.fitnessOf(ctx, r.Node, fitnessRequest{Log: uid[:]})
-	return report, err == nil && report.Declines == ""
 }
 
 // handBack transfers leadership to the preferred leader once that has been healthy for handBackAfter. It returns the
@@ -174,13 +94,10 @@ func (l *leadership) handBack(ctx context.Context, shard *image.Shard, healthySi
 		return healthySince
 	}
 	report, ok := l.couldLead(ctx, preferred, l.store)
-	if !ok || report.Probation || report.SyncTime >= maxTargetSync {
+	if !ok || !l.b.fitness.CanTakeBack(report, l.dir) {
 		return time.Time{}
 	}
-	if farSlower(report.SyncTime, l.b.disks[l.dir].highEstimate()) {
-		return time.Time{} // the preferred leader may not have noticed yet
-	}
-	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	ctx, cancel := context.WithTimeout(ctx, fitness.TransferTimeout)
 	defer cancel()
 	if err := l.store.Log().Transfer(ctx, raftlog.ReplicaID(preferred.ID)); err != nil && ctx.Err() == nil {
 		l.b.log.Warn("failed to transfer shard leadership to the preferred leader", "shard", l.id, "err", err)
@@ -188,18 +105,18 @@ func (l *leadership) handBack(ctx context.Context, shard *image.Shard, healthySi
 	return time.Time{} // a failed transfer is not retried immediately
 }
 
-// couldLead is Broker.candidate for an eligible replica of a shard.
-func (s *shards) couldLead(ctx context.Context, r image.Replica, store *rocketcore.Store) (*fitnessReport, bool) {
+// couldLead is fitness.Monitor.Candidate for an eligible replica of a shard.
+func (s *shards) couldLead(ctx context.Context, r image.Replica, store *rocketcore.Store) (*fitness.Report, bool) {
 	if len(s.eligible([]image.Replica{r})) == 0 {
 		return nil, false
 	}
-	return s.b.candidate(ctx, store.Log(), r)
+	return s.b.fitness.Candidate(ctx, store.Log(), r)
 }
 
 // eligible returns the replicas whose nodes clients can reach as well as this one. Stale metadata may show a node as
 // fenced that no longer is; the node's own report then decides.
 func (s *shards) eligible(replicas []image.Replica) []image.Replica {
-	stale := s.b.contact.witnessed.Load() != nil
+	stale := s.b.fitness.Stale()
 	return slices.DeleteFunc(slices.Clone(replicas), func(r image.Replica) bool {
 		node, ok := s.b.meta.Image().Node(r.Node)
 		return !ok || node.Fenced && !stale || s.hasKafkaListener(s.b.id()) && !s.hasKafkaListener(r.Node)
@@ -226,7 +143,7 @@ func (s *shards) hasKafkaListener(id image.NodeID) bool {
 // handOver transfers all of this node's leaderships before shutdown. A failure costs one election, and is expected when
 // the other nodes are shutting down too.
 func (s *shards) handOver(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	ctx, cancel := context.WithTimeout(ctx, fitness.TransferTimeout)
 	defer cancel()
 	var moving sync.WaitGroup
 	var moved atomic.Bool
@@ -239,7 +156,7 @@ func (s *shards) handOver(ctx context.Context) {
 			if shard, ok := s.b.meta.Image().Shard(id); ok {
 				replicas = s.eligible(shard.Replicas)
 			}
-			if err := s.b.handOverLog(ctx, store.Log(), replicas); err == nil {
+			if err := s.b.fitness.HandOver(ctx, store.Log(), replicas); err == nil {
 				moved.Store(true)
 			} else {
 				s.b.log.Info("failed to transfer shard leadership before shutdown", "shard", id, "err", err)
@@ -248,7 +165,7 @@ func (s *shards) handOver(ctx context.Context) {
 	}
 	moving.Wait()
 	if status := s.b.meta.Status(); status.IsLeader && len(status.Voters) > 1 {
-		if err := s.b.handOverLog(ctx, s.b.meta.Log(), s.b.quorumReplicas()); err != nil {
+		if err := s.b.fitness.HandOver(ctx, s.b.meta.Log(), s.b.fitness.QuorumReplicas()); err != nil {
 			s.b.log.Info("failed to transfer metadata quorum leadership before shutdown", "err", err)
 		}
 	}
@@ -258,31 +175,6 @@ func (s *shards) handOver(ctx context.Context) {
 		<-time.After(s.b.opts.DrainTimeout / redirectShare)
 	}
 }
-
-// handOverLog transfers a log's leadership to a fit replica or, failing that, to any voter.
-func (b *Broker) handOverLog(ctx context.Context, log *raftlog.Log, replicas []image.Replica) error {
-	choosing, cancel := context.WithTimeout(ctx, transferTimeout/4)
-	defer cancel()
-	// A leader periodically resets which followers are active, until they respond to its next heartbeat.
-	for range successorAttempts {
-		if to, found := b.successor(choosing, log, replicas, stats.Problem{}); found {
-			if log.Transfer(ctx, raftlog.ReplicaID(to.ID)) == nil {
-				return nil
-			}
-			break
-		}
-		select {
-		case <-time.After(successorRetry):
-		case <-choosing.Done():
-		}
-	}
-	return log.HandOver(ctx)
-}
-
-const (
-	successorAttempts = 3
-	successorRetry    = 60 * time.Millisecond
-)
 
 // redirectShare gives a tenth of the drain timeout to redirecting clients after the leadership transfers.
 const redirectShare = 10
@@ -321,4 +213,14 @@ func (n node) Elect(ctx context.Context, shard *image.Shard, to image.Replica) (
 			cmp.Or(err, errors.New("another replica was elected")))
 	}
 	return int64(term), nil
+}
+
+// LeadsAny reports whether this node leads a shard.
+func (s *shards) LeadsAny() bool {
+	for _, store := range *s.open.Load() {
+		if store.Log().IsLeader() {
+			return true
+		}
+	}
+	return false
 }

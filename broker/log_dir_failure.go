@@ -12,7 +12,6 @@ import (
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/kraft/placement"
-	"github.com/duolog/duolog/raftlog"
 )
 
 // watchDir probes a directory until it is offline, and then closes its replicas.
@@ -137,16 +136,4 @@ func (s *shards) reserve(id image.ShardID, bytes int64) bool {
 		}
 		return 0
 	})
-}
-
-// dirOf returns the directory of a log's local replica, or the data directory.
-func (b *Broker) dirOf(log []byte) *logdirs.Dir {
-	if meta := b.metadata.Load(); meta != nil && len(log) == len(raftlog.UID{}) {
-		for shard := range meta.Image().Shards() {
-			if shard.UID == image.UUID(log) {
-				return b.dirs.Of(shard.ID)
-			}
-		}
-	}
-	return b.dirs.Data()
 }

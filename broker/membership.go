@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/duolog/duolog/broker/fitness"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
@@ -45,7 +46,7 @@ func members(shard *image.Shard) []raftlog.Member {
 // reconfigureOnce takes one step. Both barriers are needed: a stale image would undo a newer move, and a deposed leader
 // would settle the shard on a stale configuration, after which nodes delete replicas that still vote.
 func (l *leadership) reconfigureOnce(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout+transferTimeout)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout+fitness.TransferTimeout)
 	defer cancel()
 	if err := l.b.meta.Barrier(ctx); err != nil {
 		return err

@@ -28,7 +28,7 @@ func (n node) Image() *image.Image { return n.b.shards.image() }
 
 // Barrier waits until Image includes every change committed before the call.
 func (n node) Barrier(ctx context.Context) error {
-	return n.b.contact.whileFresh(ctx, n.b.meta.Barrier)
+	return n.b.fitness.WhileFresh(ctx, n.b.meta.Barrier)
 }
 
 // Changed returns a channel that is closed when the metadata is newer than after.
@@ -61,7 +61,7 @@ func (n node) Propose(ctx context.Context, cmd controller.Command) (any, error) 
 		}
 	}
 	var result any
-	err := n.b.contact.whileFresh(ctx, func(ctx context.Context) (err error) {
+	err := n.b.fitness.WhileFresh(ctx, func(ctx context.Context) (err error) {
 		result, err = n.b.meta.Propose(ctx, cmd)
 		if err == nil && opensQueues {
 			err = n.awaitQueues(ctx)
@@ -110,7 +110,7 @@ func (n node) Quorum() kafkacompat.Quorum {
 
 // AllocateProducerIDs allocates a block of producer ids.
 func (n node) AllocateProducerIDs(ctx context.Context) (first int64, count int, err error) {
-	err = n.b.contact.whileFresh(ctx, func(ctx context.Context) (err error) {
+	err = n.b.fitness.WhileFresh(ctx, func(ctx context.Context) (err error) {
 		first, count, err = n.b.meta.AllocateProducerIDs(ctx)
 		return err
 	})
@@ -127,3 +127,6 @@ func (b *Broker) topicMessageBytes() int32 {
 	}
 	return int32(o.MessageCapacity())
 }
+
+// Unfit reports whether the node has a problem.
+func (n node) Unfit() bool { return len(n.b.fitness.Problems()) > 0 }

@@ -60,8 +60,7 @@ func (s *shards) observe(ctx context.Context) {
 
 func (s *shards) observeOnce(img *image.Image) {
 	changed := s.overrides(img)
-	witnessed := s.b.contact.witnessed.Load()
-	hidden := witnessed != nil && witnessed.hidden
+	hidden := s.b.fitness.Hidden()
 	if now := s.observed.Load(); now != nil && now.of == img && now.hidden == hidden &&
 		slices.EqualFunc(now.changed, changed, sameLeadership) {
 		return
@@ -98,7 +97,7 @@ func (s *shards) overrides(img *image.Image) (changed []*image.Shard) {
 		if here {
 			next = s.newerLeader(shard, store)
 		}
-		leader, witnessed := s.b.contact.witnessedLeader(shard.ID)
+		leader, witnessed := s.b.fitness.WitnessedLeader(shard.ID)
 		_, knownReplica := shard.KeptOn(leader.Node)
 		switch {
 		case witnessed && knownReplica && leader.Term >= cmp.Or(next, shard).Term:
@@ -191,3 +190,6 @@ func (s *shards) image() *image.Image {
 	}
 	return img
 }
+
+// LeadersChanged makes the fronts' image reflect new knowledge about leaders.
+func (s *shards) LeadersChanged() { s.leaderChanged.Notify() }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/duolog/duolog/broker/fitness"
 	"github.com/duolog/duolog/broker/health"
 	"github.com/duolog/duolog/broker/peers"
 	"github.com/duolog/duolog/internal/ticks"
@@ -101,7 +102,7 @@ func (b *Broker) unreachableNodes(img *image.Image) (nodes []image.NodeID) {
 // that it has. A replica that does not may be partitioned, or not a member yet, while the others continue; the metadata
 // then decides, as for remote shards.
 func (s *shards) acceptsWrites(shard *image.Shard, down []image.NodeID) bool {
-	if _, witnessed := s.b.contact.witnessedLeader(shard.ID); witnessed {
+	if _, witnessed := s.b.fitness.WitnessedLeader(shard.ID); witnessed {
 		return true
 	}
 	if store, here := s.store(shard.ID); here {
@@ -119,22 +120,7 @@ func (s *shards) acceptsWrites(shard *image.Shard, down []image.NodeID) bool {
 			return false
 		}
 	}
-	return hasMajority(shard, down)
-}
-
-// hasMajority reports whether the metadata show a live leader and a majority in sync. While a shard moves, the new
-// replicas do not vote until they have caught up, so a majority of the previous ones is sufficient.
-func hasMajority(shard *image.Shard, down []image.NodeID) bool {
-	majority := func(nodes []image.NodeID) bool {
-		inSync := 0
-		for _, node := range nodes {
-			if r, kept := shard.KeptOn(node); kept && !slices.Contains(down, node) && !shard.Lags(r) {
-				inSync++
-			}
-		}
-		return inSync > len(nodes)/2
-	}
-	return !slices.Contains(down, shard.Leader) && (majority(shard.Nodes()) || majority(shard.Before))
+	return fitness.HasMajority(shard, down)
 }
 
 func (o *outage) countPartitions(img *image.Image, s *shards) {
@@ -191,7 +177,7 @@ func (o *outage) String() string {
 // lagging, or too few other replicas are left.
 func (s *shards) stopBlocker() string {
 	var reasons []string
-	if unfit := s.b.unfitReason(); unfit != "" {
+	if unfit := s.b.fitness.UnfitReason(); unfit != "" {
 		reasons = append(reasons, unfit)
 	}
 	if o := s.outage.Load(); o != nil && o.local {
@@ -224,7 +210,8 @@ func (b *Broker) degradedReason() string {
 		quorum = peers.LeaderlessQuorum // partitions already includes the remedy
 	}
 	reasons := []string{
-		b.unfitReason(), b.dirs.Problem(), b.dirs.FullDisks(), partitions, quorum, b.listeners.Limits().Problem(),
+		b.fitness.UnfitReason(), b.dirs.Problem(), b.dirs.FullDisks(), partitions, quorum,
+		b.listeners.Limits().Problem(),
 	}
 	return strings.Join(slices.DeleteFunc(reasons, func(s string) bool { return s == "" }), "; ")
 }

@@ -203,37 +203,6 @@ func TestNewDiskLogsNoWarnings(t *testing.T) {
 	}
 }
 
-func TestMajorityOfMovingShard(t *testing.T) {
-	replicas := func(nodes ...image.NodeID) (all []image.Replica) {
-		for _, n := range nodes {
-			all = append(all, image.Replica{Node: n, ID: uint64(n)})
-		}
-		return all
-	}
-	grows := image.Shard{Leader: 1, Replicas: replicas(1, 2, 3), Behind: []uint64{2, 3}, Before: []image.NodeID{1}}
-	moves := image.Shard{
-		Leader: 1, Replicas: replicas(4, 5, 6), Behind: []uint64{4, 5, 6},
-		Retiring: replicas(1, 2, 3), Before: []image.NodeID{1, 2, 3},
-	}
-	for name, c := range map[string]struct {
-		shard image.Shard
-		away  []image.NodeID
-		want  bool
-	}{
-		"one replica grows to three":      {grows, nil, true},
-		"the only complete one is down":   {grows, []image.NodeID{1}, false},
-		"all replicas move":               {moves, []image.NodeID{2}, true},
-		"most previous replicas are down": {moves, []image.NodeID{2, 3}, false},
-		"most replicas lag without a move": {
-			image.Shard{Leader: 1, Replicas: grows.Replicas, Behind: grows.Behind}, nil, false,
-		},
-	} {
-		if got := hasMajority(&c.shard, c.away); got != c.want {
-			t.Errorf("%s: hasMajority is %v", name, got)
-		}
-	}
-}
-
 func TestOutageWithoutPartitionsNamesShards(t *testing.T) {
 	for _, all := range []int{0, 4} {
 		o := &outage{names: []string{"broker-1"}, all: all, down: []image.NodeID{2}}

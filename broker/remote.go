@@ -47,7 +47,7 @@ func openRemote(b *Broker) (*remote, error) {
 	r.exists = rpc.Provide(b.calls, "tiering.exists", r.serveExists)
 	b.metrics.Rows(r.report)
 	b.metrics.Rows(r.reportErasure)
-	if !o.Enable || !b.isBroker() {
+	if !o.Enable || !b.opts.IsBroker() {
 		return r, nil
 	}
 	store, location := o.Store, b.opts.RemoteLocation()

@@ -71,7 +71,7 @@ func (r *remote) stoppedTopics() (all []stoppedTopic) {
 	o := r.b.now()
 	for topic := range img.Topics() {
 		tiering := topic.Tiering(o.Remote.LocalMs, o.Remote.LocalBytes)
-		if !tiering.Enabled || !r.b.isBroker() || len(all) == maxProblems {
+		if !tiering.Enabled || !r.b.opts.IsBroker() || len(all) == maxProblems {
 			continue
 		}
 		policy := topicPolicy(img, topic, o)

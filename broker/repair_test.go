@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
+	"github.com/duolog/duolog/broker/peers"
 	"github.com/duolog/duolog/internal/testing/logtext"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
@@ -223,10 +224,10 @@ func TestCorruptReplicaRejectsLeadership(t *testing.T) {
 	for id, other := range *s.nodes[0].shards.open.Load() {
 		await(t, fmt.Sprintf("node 1 accepts shard %d only if it is sound", id), func() bool {
 			uid := other.Log().UID()
-			report, err := s.nodes[1].fitnessOf(testContext(t), 1, fitnessRequest{Log: uid[:]})
-			legacy := s.nodes[1].legacyFitnessOf(testContext(t), 1, fitnessRequest{Log: uid[:]})
+			report, err := s.nodes[1].fitness.ReportOf(testContext(t), 1, uid)
+			_, legacy := s.nodes[1].peers.Mesh().Call(testContext(t), 1, peers.ServiceDiskSpace, false, uid[:])
 			sound := other != store
-			return err == nil && (report.Declines == "") == sound && (legacy.Declines == "") == sound
+			return err == nil && (report.Declines == "") == sound && (legacy == nil) == sound
 		})
 	}
 	if s.nodes[0].peers.CheckReplica(nil) == nil {

@@ -221,7 +221,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 	}
 	c.Options.Log.Integrity = s.b.integrity
 	c.Options.Log.Space = dir.Disk.Monitor
-	c.Options.Log.Activity, c.Options.Log.Unfit = &dir.Activity, s.b.avoidsElections(dir)
+	c.Options.Log.Activity, c.Options.Log.Unfit = &dir.Activity, s.b.fitness.AvoidsElections(dir)
 	if s.b.peers != nil {
 		c.Transport = s.b.peers.Transport(c.UID, func(id raftlog.ReplicaID) image.NodeID {
 			return s.nodeOf(shard.ID, id)

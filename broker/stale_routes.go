@@ -51,11 +51,10 @@ func (b *Broker) hasLeaderElsewhere(ctx context.Context) bool {
 			continue
 		}
 		leader := route.LeaderOf(shard)
-		uid := store.Log().UID()
 		if leader == b.id() {
 			continue
 		}
-		report, err := b.fitnessOf(ctx, leader, fitnessRequest{Log: uid[:]})
+		report, err := b.fitness.ReportOf(ctx, leader, store.Log().UID())
 		if err == nil && report.Declines == "" {
 			return true
 		}

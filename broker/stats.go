@@ -19,7 +19,7 @@ func newStats(b *Broker) *stats.Collector {
 			o := cmp.Or(b.shards.outage.Load(), &outage{})
 			return o.count, o.held
 		},
-		Problems: b.problems, Calls: b.calls,
+		Problems: b.fitness.Problems, Calls: b.calls,
 	})
 }
 

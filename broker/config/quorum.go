@@ -133,3 +133,6 @@ func (o *Options) validateRole() error {
 	}
 	return nil
 }
+
+// IsBroker reports whether the node serves clients and hosts shard replicas.
+func (o *Options) IsBroker() bool { return o.Role != image.ControllerRole }

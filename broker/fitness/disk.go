@@ -1,4 +1,4 @@
-package broker
+package fitness
 
 import (
 	"context"
@@ -72,10 +72,10 @@ func (f *diskFitness) highEstimate() time.Duration {
 // farSlower reports whether a disk with one sync time is slow compared to a disk with another.
 func farSlower(own, other time.Duration) bool { return own >= slowSync && own >= slowRatio*other }
 
-// sampleDisk measures a directory's sync time until ctx is done or the directory is offline.
-func (b *Broker) sampleDisk(ctx context.Context, d *logdirs.Dir) {
+// SampleDisk measures a directory's sync time until ctx is done or the directory is offline.
+func (m *Monitor) SampleDisk(ctx context.Context, d *logdirs.Dir) {
 	interval := sampleInterval
-	if b.peers == nil {
+	if m.peers == nil {
 		interval = logdirs.ProbeInterval // the result is only reported
 	}
 	for pause := interval; !d.Offline(); {
@@ -87,45 +87,45 @@ func (b *Broker) sampleDisk(ctx context.Context, d *logdirs.Dir) {
 		}
 		woken := time.Now()
 		took, ok := d.Activity.TakeSyncTime()
-		if !ok || b.peers == nil { // at the long interval, a skipped test write would delay the detection of a hang
-			_ = b.dirs.Probe(d) // watchDir and the logs handle a failed disk
+		if !ok || m.peers == nil { // at the long interval, a skipped test write would delay the detection of a hang
+			_ = m.dirs.Probe(d) // package shards and the logs handle a failed disk
 			took, ok = d.Activity.TakeSyncTime()
 		}
 		if !ok {
 			took = time.Since(woken) // an old sample must not outlive a hang
 		}
-		b.disks[d].addSample(max(took-schedulingFactor*woken.Sub(due), 0))
+		m.disks[d].addSample(max(took-schedulingFactor*woken.Sub(due), 0))
 		pause = max(interval-time.Since(woken), interval/10)
 	}
 }
 
 // diskCheck is the state of the periodic check of one log directory.
 type diskCheck struct {
-	b   *Broker
+	m   *Monitor
 	dir *logdirs.Dir
 
 	blockedChecks, slowChecks int           // consecutive checks with that finding
 	peerSyncTime              time.Duration // as last reported
 }
 
-// checkDisk keeps a directory's verdict up to date until ctx is done.
-func (b *Broker) checkDisk(ctx context.Context, d *logdirs.Dir) {
-	c := &diskCheck{b: b, dir: d}
+// CheckDisk keeps a directory's verdict up to date until ctx is done.
+func (m *Monitor) CheckDisk(ctx context.Context, d *logdirs.Dir) {
+	c := &diskCheck{m: m, dir: d}
 	for range ticks.Every(ctx, fitnessInterval) {
-		current := b.disks[d].verdict.state().problem.Cause
+		current := m.disks[d].verdict.state().Problem.Cause
 		var problem stats.Problem
 		var measurement string
 		switch {
 		case d.Offline(): // it has no replicas any more, and is reported as offline
 		case c.hung(current == stats.DiskHung):
 			problem = stats.Problem{Cause: stats.DiskHung, Dir: d.Absolute}
-			measurement = fmt.Sprintf("a write or sync has taken %v", b.disks[d].highEstimate().Round(time.Second))
+			measurement = fmt.Sprintf("a write or sync has taken %v", m.disks[d].highEstimate().Round(time.Second))
 		case c.slow(ctx, current != ""):
 			problem = stats.Problem{Cause: stats.DiskSlow, Dir: d.Absolute}
 			measurement = fmt.Sprintf("a sync takes %v here and %v there",
-				b.disks[d].lowEstimate().Round(time.Millisecond), c.peerSyncTime.Round(100*time.Microsecond))
+				m.disks[d].lowEstimate().Round(time.Millisecond), c.peerSyncTime.Round(100*time.Microsecond))
 		}
-		b.recordFitness(&b.disks[d].verdict, problem, measurement)
+		m.recordFitness(&m.disks[d].verdict, problem, measurement)
 	}
 }
 
@@ -137,7 +137,7 @@ func (c *diskCheck) hung(wasHung bool) bool {
 	}
 	c.blockedChecks = countIf(c.blockedChecks, blocked >= hungAfter-(confirmChecks-1)*fitnessInterval)
 	if wasHung { // a disk that completes a sync every few seconds does not recover each time
-		_, latest := c.b.disks[c.dir].syncTimes()
+		_, latest := c.m.disks[c.dir].syncTimes()
 		return max(blocked, latest) >= hungAfter-fitnessInterval
 	}
 	return c.blockedChecks >= confirmChecks && blocked >= hungAfter
@@ -145,15 +145,15 @@ func (c *diskCheck) hung(wasHung bool) bool {
 
 // slow reports whether the disk is far slower than those of the other replicas of its logs.
 func (c *diskCheck) slow(ctx context.Context, wasUnfit bool) bool {
-	own := c.b.disks[c.dir].lowEstimate()
+	own := c.m.disks[c.dir].lowEstimate()
 	if wasUnfit {
 		own *= 2
 	}
 	found := false
-	if own >= slowSync && c.b.peers != nil {
-		if peers, known := c.b.peerSyncTime(ctx, c.dir); known {
-			c.peerSyncTime = peers
-			found = farSlower(own, peers)
+	if own >= slowSync && c.m.peers != nil {
+		if others, known := c.m.peerSyncTime(ctx, c.dir); known {
+			c.peerSyncTime = others
+			found = farSlower(own, others)
 		} else {
 			found = c.slowChecks >= confirmChecks
 		}
@@ -172,22 +172,22 @@ func countIf(count int, found bool) int {
 
 // peerSyncTime returns the median sync time of the other nodes' disks that hold the logs of a directory. Of two values
 // it returns the higher, because a commit without this disk needs both.
-func (b *Broker) peerSyncTime(ctx context.Context, d *logdirs.Dir) (time.Duration, bool) {
-	requests := map[image.NodeID]fitnessRequest{}
-	if d == b.dirs.Data() {
-		for _, voter := range b.peers.QuorumVoters() {
-			requests[voter] = fitnessRequest{}
+func (m *Monitor) peerSyncTime(ctx context.Context, d *logdirs.Dir) (time.Duration, bool) {
+	requests := map[image.NodeID]request{}
+	if d == m.dirs.Data() {
+		for _, voter := range m.peers.QuorumVoters() {
+			requests[voter] = request{}
 		}
 	}
-	for shard := range b.meta.Image().Shards() {
-		if _, kept := shard.KeptOn(b.id()); kept && b.dirs.Of(shard.ID) == d {
+	for shard := range m.metadata().Image().Shards() {
+		if _, kept := shard.KeptOn(m.id()); kept && m.dirs.Of(shard.ID) == d {
 			for _, r := range shard.Replicas {
-				requests[r.Node] = fitnessRequest{Log: shard.UID[:]}
+				requests[r.Node] = request{Log: shard.UID[:]}
 			}
 		}
 	}
 	var times []time.Duration
-	for _, report := range b.fitnessOfAll(ctx, requests) {
+	for _, report := range m.fitnessOfAll(ctx, requests) {
 		if !report.legacy {
 			times = append(times, report.SyncTime)
 		}
@@ -199,8 +199,8 @@ func (b *Broker) peerSyncTime(ctx context.Context, d *logdirs.Dir) (time.Duratio
 	return times[len(times)/2], true
 }
 
-// dataDirUnusable reports whether the data directory has been hung for so long that clients should avoid the node.
-func (b *Broker) dataDirUnusable() bool {
-	f := b.disks[b.dirs.Data()]
-	return f.verdict.state().problem.Cause == stats.DiskHung && f.activity.Blocked() >= unusableAfter
+// DataDirUnusable reports whether the data directory has been hung for so long that clients should avoid the node.
+func (m *Monitor) DataDirUnusable() bool {
+	f := m.disks[m.dirs.Data()]
+	return f.verdict.state().Problem.Cause == stats.DiskHung && f.activity.Blocked() >= unusableAfter
 }

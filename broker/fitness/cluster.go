@@ -1,10 +1,11 @@
-package broker
+package fitness
 
 import (
 	"context"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/ticks"
@@ -25,14 +26,14 @@ const (
 	maxWitnesses = 3
 )
 
-// errStaleMetadata wraps a timeout, which clients of all protocols retry.
-var errStaleMetadata = fmt.Errorf("this node's metadata is stale; use another node: %w", context.DeadlineExceeded)
+// ErrStaleMetadata aborts WhileFresh. It wraps a timeout, which clients of all protocols retry.
+var ErrStaleMetadata = fmt.Errorf("this node's metadata is stale; use another node: %w", context.DeadlineExceeded)
 
 // contact is the state of this node's contact with the rest of the cluster.
 type contact struct {
 	verdict verdict
 	// witnessed is a witness's latest report while the local metadata is out of date, and otherwise nil.
-	witnessed current[witnessed]
+	witnessed atomic.Pointer[witnessed]
 
 	mu      sync.Mutex      // guards the fields below
 	fresh   context.Context // cancelled while witnessed is set; nil before its first use
@@ -41,8 +42,8 @@ type contact struct {
 
 // witnessed is the information with which a node corrects its stale metadata for clients.
 type witnessed struct {
-	leaders map[image.ShardID]shardLeader // of the shards that accept writes
-	hidden  bool                          // this node leads nothing, and does not advertise itself
+	leaders map[image.ShardID]Leader // of the shards that accept writes
+	hidden  bool                     // this node leads nothing, and does not advertise itself
 }
 
 func (c *contact) setWitnessed(w *witnessed) {
@@ -55,12 +56,13 @@ func (c *contact) setWitnessed(w *witnessed) {
 	}
 }
 
-// whileFresh runs an operation that waits for the local metadata, and aborts it if that metadata is or becomes stale.
-func (c *contact) whileFresh(ctx context.Context, operation func(context.Context) error) error {
+// WhileFresh runs an operation that waits for the local metadata, and aborts it if that metadata is or becomes stale.
+func (m *Monitor) WhileFresh(ctx context.Context, operation func(context.Context) error) error {
+	c := &m.contact
 	c.mu.Lock()
 	if c.witnessed.Load() != nil {
 		c.mu.Unlock()
-		return errStaleMetadata
+		return ErrStaleMetadata
 	}
 	if c.fresh == nil {
 		c.fresh, c.outdate = context.WithCancel(context.Background())
@@ -69,14 +71,23 @@ func (c *contact) whileFresh(ctx context.Context, operation func(context.Context
 	c.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stop := context.AfterFunc(fresh, func() { cancel(errStaleMetadata) })
+	stop := context.AfterFunc(fresh, func() { cancel(ErrStaleMetadata) })
 	defer stop()
 	return operation(ctx)
 }
 
+// Shards is the contact check's access to the node's shard replicas.
+type Shards interface {
+	// LeadsAny reports whether this node leads a shard.
+	LeadsAny() bool
+	// LeadersChanged is called when WitnessedLeader or Hidden may have a new result.
+	LeadersChanged()
+}
+
 // contactCheck is the state of the periodic check of the node's contact with the cluster.
 type contactCheck struct {
-	b *Broker
+	m      *Monitor
+	shards Shards
 
 	awaited      raftlog.Index // a metadata entry that a witness has applied
 	behindChecks int           // checks since this node should have applied it
@@ -85,48 +96,48 @@ type contactCheck struct {
 	nextWitness  int
 }
 
-// checkContact keeps the node's verdict up to date until ctx is done. The node must have unfenced itself.
-func (b *Broker) checkContact(ctx context.Context) {
-	c := &contactCheck{b: b}
+// CheckContact keeps the node's verdict up to date until ctx is done. The node must have unfenced itself.
+func (m *Monitor) CheckContact(ctx context.Context, shards Shards) {
+	c := &contactCheck{m: m, shards: shards}
 	for range ticks.Every(ctx, fitnessInterval) {
 		witness, responded := c.findWitness(ctx)
-		if b.health.Stopping() {
+		if m.health.Stopping() {
 			return
 		}
-		if witness == nil && !responded && b.contact.verdict.state().persists {
+		if witness == nil && !responded && m.contact.verdict.state().Persists {
 			continue // isolation is no recovery
 		}
 		problem := c.evaluate(witness)
-		b.recordFitness(&b.contact.verdict, problem, "")
+		m.recordFitness(&m.contact.verdict, problem, "")
 		c.redirectClients(ctx, witness)
 	}
 }
 
 // findWitness returns the report with the newest metadata, or nil, and whether any node responded.
-func (c *contactCheck) findWitness(ctx context.Context) (witness *fitnessReport, responded bool) {
-	b := c.b
-	leader := b.meta.QuorumLeader()
-	if leader == b.id() {
+func (c *contactCheck) findWitness(ctx context.Context) (witness *Report, responded bool) {
+	m := c.m
+	leader := m.metadata().QuorumLeader()
+	if leader == m.id() {
 		return nil, true
 	}
-	request := fitnessRequest{Leaders: c.behindChecks >= confirmChecks || c.fencedChecks > 0}
-	if b.meta.QuorumReachable() {
-		report, err := b.fitnessOf(ctx, leader, request)
+	query := request{Leaders: c.behindChecks >= confirmChecks || c.fencedChecks > 0}
+	if m.metadata().QuorumReachable() {
+		report, err := m.fitnessOf(ctx, leader, query)
 		if err == nil && report.HasQuorum {
 			return report, true
 		}
 		if err == nil && report.legacy {
-			return b.legacyWitness(ctx, leader), true
+			return m.legacyWitness(ctx, leader), true
 		}
 	}
-	requests := map[image.NodeID]fitnessRequest{}
+	requests := map[image.NodeID]request{}
 	for _, id := range c.candidates() {
-		requests[id] = request
+		requests[id] = query
 	}
-	for id, report := range b.fitnessOfAll(ctx, requests) {
+	for id, report := range m.fitnessOfAll(ctx, requests) {
 		responded = true
 		if report.legacy {
-			report = b.legacyWitness(ctx, id)
+			report = m.legacyWitness(ctx, id)
 		}
 		if report != nil && report.HasQuorum && (witness == nil || report.Applied > witness.Applied) {
 			witness = report
@@ -137,8 +148,8 @@ func (c *contactCheck) findWitness(ctx context.Context) (witness *fitnessReport,
 
 // candidates returns the next few of the nodes that may be reachable.
 func (c *contactCheck) candidates() (nodes []image.NodeID) {
-	down := c.b.peers.Mesh().Unreachable()
-	others := slices.DeleteFunc(c.b.peers.Others(), func(id int32) bool { return slices.Contains(down, id) })
+	down := c.m.peers.Mesh().Unreachable()
+	others := slices.DeleteFunc(c.m.peers.Others(), func(id int32) bool { return slices.Contains(down, id) })
 	for range min(len(others), maxWitnesses) {
 		c.nextWitness++
 		nodes = append(nodes, image.NodeID(others[c.nextWitness%len(others)]))
@@ -147,10 +158,10 @@ func (c *contactCheck) candidates() (nodes []image.NodeID) {
 }
 
 // evaluate returns the node's problem, given a witness's report or nil.
-func (c *contactCheck) evaluate(witness *fitnessReport) stats.Problem {
-	b := c.b
-	applied := b.meta.Applied()
-	self, _ := b.meta.Image().Node(b.id())
+func (c *contactCheck) evaluate(witness *Report) stats.Problem {
+	m := c.m
+	applied := m.metadata().Applied()
+	self, _ := m.metadata().Image().Node(m.id())
 	fenced := self == nil || self.Fenced
 	switch {
 	case witness == nil:
@@ -166,7 +177,7 @@ func (c *contactCheck) evaluate(witness *fitnessReport) stats.Problem {
 	c.fencedChecks = countIf(c.fencedChecks, fenced)
 	peer, broken := c.brokenLink(witness)
 
-	current := b.contact.verdict.state().problem.Cause
+	current := m.contact.verdict.state().Problem.Cause
 	switch {
 	case c.fencedChecks > 0 && current == stats.Fenced:
 		return stats.Problem{Cause: stats.Fenced}
@@ -182,17 +193,17 @@ func (c *contactCheck) evaluate(witness *fitnessReport) stats.Problem {
 
 // brokenLink returns a serving node that the quorum's leader reaches and this node does not. Neither end of such a link
 // should lead: the other end could not replicate from it, forward requests to it, or complete transactions on it.
-func (c *contactCheck) brokenLink(witness *fitnessReport) (peer int32, found bool) {
+func (c *contactCheck) brokenLink(witness *Report) (peer int32, found bool) {
 	previous := c.linkChecks
 	c.linkChecks = map[int32]int{}
-	for _, id := range c.b.peers.Mesh().Unreachable() {
-		node, known := c.b.meta.Image().Node(image.NodeID(id))
+	for _, id := range c.m.peers.Mesh().Unreachable() {
+		node, known := c.m.metadata().Image().Node(image.NodeID(id))
 		switch {
-		case image.NodeID(id) == c.b.id(): // a call that was addressed by an outdated leader id
+		case image.NodeID(id) == c.m.id(): // a call that was addressed by an outdated leader id
 			continue
-		case !known || node.Fenced || node.Role == image.ControllerRole || !c.b.isBroker():
+		case !known || node.Fenced || node.Role == image.ControllerRole || !c.m.opts.IsBroker():
 			continue
-		case c.b.peers.Mesh().ConnError(id) == nil: // also retries a link that has never been up
+		case c.m.peers.Mesh().ConnError(id) == nil: // also retries a link that has never been up
 			continue
 		case witness == nil || !witness.LeadsQuorum:
 			c.linkChecks[id] = previous[id]
@@ -208,42 +219,41 @@ func (c *contactCheck) brokenLink(witness *fitnessReport) (peer int32, found boo
 
 // redirectClients keeps clients away from metadata that is out of date: the node shows them the witness's leaders and,
 // once it leads nothing, hides itself. A node that still leads must stay visible, or its partitions would be offline.
-func (c *contactCheck) redirectClients(ctx context.Context, witness *fitnessReport) {
-	b := c.b
+func (c *contactCheck) redirectClients(ctx context.Context, witness *Report) {
+	m := c.m
 	outdated := c.behindChecks >= staleChecks || c.behindChecks >= confirmChecks && c.fencedChecks >= confirmChecks
-	if !outdated || !b.contact.verdict.state().unfit() {
-		b.contact.setWitnessed(nil)
-		b.meta.Return()
+	if !outdated || !m.contact.verdict.state().unfit() {
+		m.contact.setWitnessed(nil)
+		m.metadata().Return()
 		return
 	}
-	w := &witnessed{leaders: witness.Leaders, hidden: !b.shards.leadsAny()}
-	b.contact.setWitnessed(w)
-	b.shards.leaderChanged.Notify()
+	w := &witnessed{leaders: witness.Leaders, hidden: !c.shards.LeadsAny()}
+	m.contact.setWitnessed(w)
+	c.shards.LeadersChanged()
 	if !w.hidden {
-		b.meta.Return()
+		m.metadata().Return()
 	} else if !witness.CallerFenced {
 		ctx, cancel := context.WithTimeout(ctx, fitnessInterval/2)
 		defer cancel()
-		_ = b.meta.Withdraw(ctx) // the next report shows the outcome
+		_ = m.metadata().Withdraw(ctx) // the next report shows the outcome
 	}
 }
 
-// leadsAny reports whether this node leads a shard.
-func (s *shards) leadsAny() bool {
-	for _, store := range *s.open.Load() {
-		if store.Log().IsLeader() {
-			return true
-		}
-	}
-	return false
-}
-
-// witnessedLeader returns a shard's leader according to a witness, if the local metadata is out of date.
-func (c *contact) witnessedLeader(id image.ShardID) (shardLeader, bool) {
-	w := c.witnessed.Load()
+// WitnessedLeader returns a shard's leader according to a witness, if the local metadata is out of date.
+func (m *Monitor) WitnessedLeader(id image.ShardID) (Leader, bool) {
+	w := m.contact.witnessed.Load()
 	if w == nil {
-		return shardLeader{}, false
+		return Leader{}, false
 	}
 	leader, ok := w.leaders[id]
 	return leader, ok
+}
+
+// Stale reports whether a witness has shown that the local metadata is out of date.
+func (m *Monitor) Stale() bool { return m.contact.witnessed.Load() != nil }
+
+// Hidden reports whether the node must not advertise itself, because its metadata is stale and it leads nothing.
+func (m *Monitor) Hidden() bool {
+	w := m.contact.witnessed.Load()
+	return w != nil && w.hidden
 }

@@ -1,4 +1,4 @@
-package broker
+package fitness
 
 import (
 	"context"
@@ -13,17 +13,17 @@ import (
 // lead.
 
 // legacyFitnessOf implements fitnessOf for such a node.
-func (b *Broker) legacyFitnessOf(ctx context.Context, node image.NodeID, r fitnessRequest) *fitnessReport {
-	report := &fitnessReport{legacy: true}
-	if _, err := b.peers.Mesh().Call(ctx, int32(node), peers.ServiceDiskSpace, false, r.Log); err != nil {
+func (m *Monitor) legacyFitnessOf(ctx context.Context, node image.NodeID, r request) *Report {
+	report := &Report{legacy: true}
+	if _, err := m.peers.Mesh().Call(ctx, int32(node), peers.ServiceDiskSpace, false, r.Log); err != nil {
 		report.Declines = err.Error()
 	}
 	return report
 }
 
 // handleDiskSpace keeps such a node from transferring leadership to an unfit replica.
-func (b *Broker) handleDiskSpace(_ context.Context, _ peer.Identity, log []byte) ([]byte, error) {
-	switch report := b.replicaReport(log); {
+func (m *Monitor) handleDiskSpace(_ context.Context, _ peer.Identity, log []byte) ([]byte, error) {
+	switch report := m.replicaReport(log); {
 	case report.Declines != "":
 		return nil, errors.New(report.Declines)
 	case report.Probation:
@@ -33,12 +33,12 @@ func (b *Broker) handleDiskSpace(_ context.Context, _ peer.Identity, log []byte)
 }
 
 // legacyWitness returns the commit index of such a node's metadata log as a report, or nil if it does not respond.
-func (b *Broker) legacyWitness(ctx context.Context, node image.NodeID) *fitnessReport {
+func (m *Monitor) legacyWitness(ctx context.Context, node image.NodeID) *Report {
 	ctx, cancel := context.WithTimeout(ctx, fitnessTimeout)
 	defer cancel()
-	q, err := b.meta.QuorumAt(ctx, node)
+	q, err := m.metadata().QuorumAt(ctx, node)
 	if err != nil {
 		return nil
 	}
-	return &fitnessReport{legacy: true, HasQuorum: true, Applied: q.Commit}
+	return &Report{legacy: true, HasQuorum: true, Applied: q.Commit}
 }
