@@ -5,6 +5,7 @@ import (
 
 	"github.com/duolog/duolog/broker/backups"
 	"github.com/duolog/duolog/broker/peers"
+	"github.com/duolog/duolog/broker/tiering"
 	"github.com/duolog/duolog/kraft"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/peer"
@@ -35,4 +36,18 @@ func newCopies(b *Broker) *backups.Copies {
 		return c.ServePeer(ctx, body)
 	})
 	return c
+}
+
+// TieredObjects returns the objects of tiered storage that the cluster's shards need.
+func (b *Broker) TieredObjects(ctx context.Context) (map[string]bool, error) {
+	return tiering.Named(ctx, b.remote)
+}
+
+// openTiering opens the node's object store.
+func openTiering(b *Broker) (*tiering.Node, error) {
+	return tiering.Open(tiering.Config{
+		Options: &b.opts, Current: b.now, Metadata: b.metadata.Load,
+		Serving: func() bool { return b.serving.Load() != nil }, Replica: node{b}.Store,
+		Backups: b.backups, Calls: b.calls, Metrics: b.metrics, Run: b.run,
+	})
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/duolog/duolog/broker/scrub"
 	"github.com/duolog/duolog/broker/settings"
 	"github.com/duolog/duolog/broker/stats"
+	"github.com/duolog/duolog/broker/tiering"
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft"
@@ -57,7 +58,7 @@ type Broker struct {
 	peers     *peers.Network // nil without a controller listener
 	calls     *rpc.Registry
 	shards    *shards
-	remote    *remote
+	remote    *tiering.Node
 	backups   *backups.Server
 	fronts    *fronts
 	stats     *stats.Collector
@@ -179,7 +180,7 @@ func (b *Broker) open(ctx context.Context) error {
 	if b.peers != nil {
 		b.peers.Open()
 	}
-	if b.remote, err = openRemote(b); err != nil {
+	if b.remote, err = openTiering(b); err != nil {
 		return err
 	}
 	b.backups.Tier = b.remote
@@ -242,7 +243,7 @@ func (b *Broker) open(ctx context.Context) error {
 	if err := restored.Reconcile(ctx, meta.Image(), *b.shards.open.Load()); err != nil {
 		return err
 	}
-	b.remote.start(ctx)
+	b.remote.Start(ctx)
 	b.run(b.shards.follow)
 	b.run(func(ctx context.Context) { b.shards.leaders.Run(ctx, b.shards.lead) })
 	b.run(b.shards.watchOutage)
@@ -423,7 +424,7 @@ func (b *Broker) close() error {
 		errs = append(errs, b.shards.close())
 	}
 	if b.remote != nil {
-		b.remote.close()
+		b.remote.Close()
 	}
 	if b.meta != nil {
 		errs = append(errs, b.meta.Close())

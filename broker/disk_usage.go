@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/duolog/duolog/broker/config"
 	"github.com/duolog/duolog/broker/logdirs"
 	"github.com/duolog/duolog/internal/diskspace"
 	"github.com/duolog/duolog/internal/metrics"
@@ -76,7 +77,7 @@ func (s *shards) usage(ctx context.Context) (all []topicUsage) {
 			continue
 		}
 		kind := UsageUnlimited
-		if p := retentionPolicy(topic.Settings(defaults)); p.Compact != nil {
+		if p := config.RetentionPolicy(topic.Settings(defaults)); p.Compact != nil {
 			kind = UsageCompacted
 		} else if p.MaxAge > 0 || p.MaxBytes > 0 || p.KeepNothing {
 			kind = UsageRetention

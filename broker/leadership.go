@@ -26,7 +26,7 @@ type leadership struct {
 func (s *shards) lead(ctx context.Context, term leader.Term) {
 	s.again.Notify() // the previous leader may have left queues to open or delete
 	l := &leadership{s, term.Shard, term.Store, s.b.dirs.Of(term.Shard), term.Number}
-	tasks := append(s.b.remote.leaderTasks(l.id, l.store), l.report)
+	tasks := append(s.b.remote.LeaderTasks(l.id, l.store), l.report)
 	if s.b.peers != nil {
 		tasks = append(tasks, l.reconfigure, l.reportInSync, l.transfer)
 	}

@@ -291,7 +291,7 @@ func TestStoreIsChanged(t *testing.T) {
 		c.wantCounts(topic, 6, 3)
 
 		// The third node is forgotten.
-		must.OK(c, c.set(config.ReadOnlyStore+"=false "+config.ReplaceStore+"="+c.nodes[0].remote.identity()))
+		must.OK(c, c.set(config.ReadOnlyStore+"=false "+config.ReplaceStore+"="+c.nodes[0].remote.Identity()))
 		bubble.Sleep(5 * time.Second)
 		if up := c.rows("duolog_remote_up"); up != "1\n1\n0" || len(objectsWith(&old, "during")) > 0 ||
 			old.Requests("put") > puts+1 {
@@ -308,7 +308,7 @@ func TestReplacementNeedsCurrentIdentity(t *testing.T) {
 	tieredTest(t, []*objectstore.Fault{&store}, nil, func(c *tieredCluster) {
 		bubble.Sleep(5 * time.Second)
 		remote := c.nodes[0].remote
-		first := remote.identity()
+		first := remote.Identity()
 		must.OK(c, c.set(config.ReadOnlyStore+"=true"))
 		err := c.set(config.ReadOnlyStore + "=false " + config.ReplaceStore + "=typo")
 		if !errors.Is(err, controller.ErrInvalidConfig) || !c.nodes[0].now().Remote.ReadOnly {
@@ -320,10 +320,10 @@ func TestReplacementNeedsCurrentIdentity(t *testing.T) {
 		bubble.Sleep(5 * time.Second)
 		c.wantRows("duolog_remote_failure", config.ReadOnlyStore)
 		must.OK(c, c.set(config.ReadOnlyStore+"=false"))
-		second := remote.identity()
+		second := remote.Identity()
 		must.OK(c, c.set(config.ReplaceStore+"="+first))
-		if second == first || remote.identity() != second {
-			c.Errorf("identities: %s, %s, and %s after a repeated request", first, second, remote.identity())
+		if second == first || remote.Identity() != second {
+			c.Errorf("identities: %s, %s, and %s after a repeated request", first, second, remote.Identity())
 		}
 		c.wantRows("duolog_remote_failure", "")
 	})

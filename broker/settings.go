@@ -15,7 +15,7 @@ func (b *Broker) now() *config.Options { return b.settings.Current() }
 func newSettings(b *Broker) *settings.Live {
 	c := settings.Config{
 		Options: b.opts, Metadata: b.metadata.Load, Listeners: b.listeners, Apply: b.configure,
-		Check:      func(op *controller.ConfigOp) error { return b.remote.checkSetting(op) },
+		Check:      func(op *controller.ConfigOp) error { return b.remote.CheckSetting(op) },
 		Registered: func() bool { return b.shards != nil },
 	}
 	for _, d := range b.dirs.All() {

@@ -216,7 +216,7 @@ func (s *shards) openOne(shard *image.Shard, replica image.Replica) error {
 		NumberChanges: func() bool { return controller.NumberedChanges(s.b.meta.Image()) },
 		Metrics:       s.b.metrics, LogMetrics: s.b.metrics.Labeled("log", shard.Name),
 		Logger:  s.b.log.With("shard", shard.Name),
-		Tier:    s.b.remote.shardConfig(shard.ID),
+		Tier:    s.b.remote.ShardConfig(shard.ID),
 		Opening: s.opening, InjectedFaults: s.b.opts.Faults.Store,
 	}
 	c.Options.Log.Integrity = s.b.integrity
@@ -346,52 +346,12 @@ func (s *shards) retention(id image.ShardID, q message.Queue) rocketcore.Retenti
 	if !ok || !belongs(img, id, q) {
 		return rocketcore.RetentionPolicy{} // the queue is about to be deleted, or follows the source of its move
 	}
-	policy := topicPolicy(img, topic, s.b.now())
+	policy := s.b.now().TopicPolicy(img, topic)
 	if _, moving := topic.MoveOf(q.Number); moving {
 		policy.Compact = nil // otherwise the copy would have to start again
 		policy.Tier.Moving = true
 	}
 	return policy
-}
-
-// topicPolicy returns the retention policy of a topic's queues, given the node's defaults.
-func topicPolicy(img *image.Image, topic *image.Topic, o *config.Options) rocketcore.RetentionPolicy {
-	policy := retentionPolicy(topic.Settings(o.TopicDefaults()))
-	policy.Tier = tierPolicy(topic.Tiering(o.Remote.LocalMs, o.Remote.LocalBytes), &policy)
-	if img.IsReadOnlyMirror(topic) { // it follows the start offsets of its source
-		policy.MaxAge = 0
-		policy.MaxBytes = 0
-		policy.KeepNothing = false
-	}
-	if !controller.Compacts(img) { // a node without compaction support might receive a copy
-		policy.Compact = nil
-	}
-	return policy
-}
-
-func retentionPolicy(settings image.Settings) rocketcore.RetentionPolicy {
-	policy := rocketcore.RetentionPolicy{
-		SegmentBytes: settings.SegmentBytes, SegmentAge: retentionTime(settings.SegmentMs),
-	}
-	if c := &settings.Compaction; settings.Compact {
-		policy.Compact = &rocketcore.CompactionPolicy{
-			MinLag: retentionTime(c.MinLagMs), MaxLag: retentionTime(c.MaxLagMs),
-			DeleteRetention: retentionTime(c.DeleteRetentionMs),
-			MinDirtyRatio:   c.DirtyRatio,
-		}
-	}
-	if settings.KeepAll {
-		return policy
-	}
-	policy.MaxBytes, policy.KeepNothing = max(settings.RetentionBytes, 0), settings.RetentionBytes == 0
-	if settings.RetentionMs >= 0 {
-		policy.MaxAge = max(retentionTime(settings.RetentionMs), time.Millisecond)
-	}
-	return policy
-}
-
-func retentionTime(ms int64) time.Duration {
-	return time.Duration(min(ms, config.MaxRetentionMs)) * time.Millisecond
 }
 
 // Configure applies changed options to the cleaner and the open replicas.

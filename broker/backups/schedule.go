@@ -22,14 +22,8 @@ const (
 	RequestRetry = 10 * time.Second
 )
 
-// ScheduleStatus is the state of the scheduled backups.
-type ScheduleStatus struct {
-	Last time.Time // of the newest backup; zero if there is none
-	Err  error     // of the last attempt
-}
-
 // ScheduleStatus returns nil unless this node takes the scheduled backups.
-func (s *Server) ScheduleStatus() *ScheduleStatus { return s.scheduled.Load() }
+func (s *Server) ScheduleStatus() *tiering.ScheduleStatus { return s.scheduled.Load() }
 
 // scheduler takes and deletes the scheduled backups. The time of the last one comes from the store, so restarts and
 // leader changes do not affect the schedule.
@@ -74,7 +68,7 @@ func (s *scheduler) step(ctx context.Context, now time.Time) {
 			s.log.Warn("scheduled backup failed, will retry", "err", err)
 			s.retryAt = time.Now().Add(min(o.BackupInterval, backupRetry))
 		}
-		s.server.scheduled.Store(&ScheduleStatus{s.last, err})
+		s.server.scheduled.Store(&tiering.ScheduleStatus{s.last, err})
 		s.swept = false
 	}
 	if !enabled {
@@ -92,7 +86,7 @@ func (s *scheduler) step(ctx context.Context, now time.Time) {
 	if pruneErr := s.prune(ctx, owner, now.Add(-o.BackupRetention), resumeAfter); pruneErr != nil && ctx.Err() == nil {
 		s.log.Warn("cannot delete expired backups, will retry", "err", pruneErr)
 		if due {
-			s.server.scheduled.Store(&ScheduleStatus{s.last, cmp.Or(err, pruneErr)})
+			s.server.scheduled.Store(&tiering.ScheduleStatus{s.last, cmp.Or(err, pruneErr)})
 		}
 	}
 }

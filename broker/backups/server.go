@@ -24,7 +24,7 @@ type Server struct {
 	Options *config.Options        // at startup
 	Current func() *config.Options // with the dynamic settings
 
-	scheduled atomic.Pointer[ScheduleStatus] // while this node runs the schedule
+	scheduled atomic.Pointer[tiering.ScheduleStatus] // while this node runs the schedule
 }
 
 // Tier is a node's connection to the object store of tiered storage.

@@ -1,6 +1,6 @@
 // Package tiering manages a cluster's part of the object store: it identifies the store, names objects, deletes those
 // that are no longer needed, finds those that need repairs, and protects those of backups and of other clusters.
-// docs/format/tiered.md specifies the layout.
+// docs/format/tiered.md specifies the layout. [Node] runs these tasks on a node, and connects its shards to the store.
 //
 // Everything that a cluster writes is under its history, a random id that changes when the cluster is restored.
 package tiering

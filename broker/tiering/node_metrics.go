@@ -1,4 +1,4 @@
-package broker
+package tiering
 
 import (
 	"fmt"
@@ -54,14 +54,14 @@ var (
 const maxErrorLabel = 400
 
 // report shows the state of tiered storage.
-func (r *remote) report(show metrics.Show) {
-	meta := r.b.metadata.Load()
-	if meta == nil || r.b.serving.Load() == nil {
+func (n *Node) report(show metrics.Show) {
+	meta := n.metadata()
+	if meta == nil || !n.serving() {
 		return
 	}
-	if history := r.History(); r.store != nil {
-		show(remoteInfo, 1, r.b.opts.RemoteLocation(), history)
-		show(remoteIdentity, 1, r.identity())
+	if history := n.History(); n.store != nil {
+		show(remoteInfo, 1, n.opts.RemoteLocation(), history)
+		show(remoteIdentity, 1, n.Identity())
 	} else if history != "" { // other nodes have a store, or this one had
 		show(remoteInfo, 1, "", history)
 	}
@@ -71,7 +71,7 @@ func (r *remote) report(show metrics.Show) {
 			failures = append(failures, [2]string{task, (*err).Error()})
 		}
 	}
-	if probed := r.probed.Load(); probed != nil {
+	if probed := n.probed.Load(); probed != nil {
 		up := 0.
 		failed("probe", probed)
 		if *probed == nil {
@@ -81,7 +81,7 @@ func (r *remote) report(show metrics.Show) {
 	}
 	byTask := map[string]string{}
 	for shard := range meta.Image().Shards() {
-		store, ok := r.b.shards.store(shard.ID)
+		store, ok := n.local(shard.ID)
 		if !ok || !store.Log().IsLeader() {
 			continue
 		}
@@ -97,17 +97,17 @@ func (r *remote) report(show metrics.Show) {
 	for _, task := range slices.Sorted(maps.Keys(byTask)) {
 		failures = append(failures, [2]string{task, byTask[task]})
 	}
-	r.reportProblems(show)
-	failed("sweep", r.sweepError.Load())
-	if swept := r.swept.Load(); swept != nil {
+	n.reportProblems(show)
+	failed("sweep", n.sweepError.Load())
+	if swept := n.swept.Load(); swept != nil {
 		failed("compare", &swept.Split)
 		show(remoteObjects, float64(swept.Objects))
 		show(remoteBytes, float64(swept.Bytes))
 	}
-	if backup := r.b.backups.ScheduleStatus(); backup != nil {
+	if backup := n.backups.ScheduleStatus(); backup != nil {
 		failed("backup", &backup.Err)
 		show(backupTime, float64(max(backup.Last.Unix(), 0)))
-		show(backupInterval, r.b.now().Remote.BackupInterval.Seconds())
+		show(backupInterval, n.now().Remote.BackupInterval.Seconds())
 	}
 	show(remoteFailing, float64(len(failures)))
 	for _, f := range failures {
@@ -115,11 +115,11 @@ func (r *remote) report(show metrics.Show) {
 	}
 }
 
-func (r *remote) reportProblems(show metrics.Show) {
-	if r.History() == "" {
+func (n *Node) reportProblems(show metrics.Show) {
+	if n.History() == "" {
 		return
 	}
-	for _, d := range r.damagedPartitions() {
+	for _, d := range n.damagedPartitions() {
 		family := remoteDamaged
 		if d.lost {
 			family = remoteLost
@@ -127,27 +127,27 @@ func (r *remote) reportProblems(show metrics.Show) {
 		show(family, float64(d.to-d.from), d.topic, fmt.Sprint(d.partition), fmt.Sprint(d.from), fmt.Sprint(d.to),
 			d.object, text.Short(d.cause, maxErrorLabel))
 	}
-	for _, s := range r.stoppedTopics() {
+	for _, s := range n.stoppedTopics() {
 		show(remoteStopped, 1, s.topic, s.reason)
 	}
 }
 
 // reportErasure shows the deleted records that are still on this node's disks or in the store.
-func (r *remote) reportErasure(show metrics.Show) {
-	meta := r.b.metadata.Load()
-	if meta == nil || r.b.serving.Load() == nil {
+func (n *Node) reportErasure(show metrics.Show) {
+	meta := n.metadata()
+	if meta == nil || !n.serving() {
 		return
 	}
 	var pending int64
 	var overdue time.Duration
 	for shard := range meta.Image().Shards() {
-		if store, ok := r.b.shards.store(shard.ID); ok {
+		if store, ok := n.local(shard.ID); ok {
 			status := store.ErasureStatus()
 			pending += status.PendingBytes
 			overdue = max(overdue, status.Overdue)
 		}
 	}
-	swept := r.swept.Load()
+	swept := n.swept.Load()
 	show(erasurePending, float64(pending), "disk")
 	if swept != nil {
 		show(erasurePending, float64(swept.Pending.Rewrite), "shared")

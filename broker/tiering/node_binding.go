@@ -1,4 +1,4 @@
-package broker
+package tiering
 
 import (
 	"cmp"
@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/broker/config"
-	"github.com/duolog/duolog/broker/tiering"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/service/rpc"
@@ -30,58 +29,58 @@ type binding struct {
 	readOnly bool
 }
 
-// identity returns the name by which operators refer to the cluster's store.
-func (r *remote) identity() string { return cmp.Or(r.b.meta.Image().Store(), r.History()) }
+// Identity returns the name by which operators refer to the cluster's store.
+func (n *Node) Identity() string { return cmp.Or(n.metadata().Image().Store(), n.History()) }
 
-func (r *remote) binding() binding {
-	img := r.b.meta.Image()
-	o := &r.b.now().Remote
+func (n *Node) binding() binding {
+	img := n.metadata().Image()
+	o := &n.now().Remote
 	b := binding{legacy: !controller.BindsStore(img), previous: img.Store(), readOnly: o.ReadOnly}
-	b.replace = !b.legacy && o.Replace != "" && o.Replace == cmp.Or(b.previous, r.History())
+	b.replace = !b.legacy && o.Replace != "" && o.Replace == cmp.Or(b.previous, n.History())
 	switch {
-	case b.legacy && r.History() != "":
-		b.marker = tiering.LegacyMarker(r.History())
+	case b.legacy && n.History() != "":
+		b.marker = LegacyMarker(n.History())
 	case b.previous != "" && !b.replace:
-		b.marker = tiering.Marker(b.previous)
+		b.marker = Marker(b.previous)
 	}
 	return b
 }
 
 // checkStore returns nil if this node's store is the cluster's. It binds an unbound cluster if it can.
-func (r *remote) checkStore(ctx context.Context, b binding) error {
+func (n *Node) checkStore(ctx context.Context, b binding) error {
 	if b.marker == "" && b.readOnly { // binding writes a marker
-		return fmt.Errorf("%w: %w", tiering.ErrUnbound, tiering.ErrReadOnly)
+		return fmt.Errorf("%w: %w", ErrUnbound, ErrReadOnly)
 	}
 	if b.marker == "" {
-		err := r.bind(ctx, b)
-		b = r.binding()
+		err := n.bind(ctx, b)
+		b = n.binding()
 		if err != nil && b.marker == "" {
-			return fmt.Errorf("%w: %w", tiering.ErrUnbound, err)
+			return fmt.Errorf("%w: %w", ErrUnbound, err)
 		}
 	}
-	err := tiering.Probe(ctx, r.unguarded, b.marker)
-	if b.legacy && !b.readOnly && errors.Is(err, tiering.ErrForeignStore) && r.writeLegacyMarker(ctx, b.marker) {
+	err := Probe(ctx, n.unguarded, b.marker)
+	if b.legacy && !b.readOnly && errors.Is(err, ErrForeignStore) && n.writeLegacyMarker(ctx, b.marker) {
 		return nil
 	}
 	return err
 }
 
 // bind proposes this node's store as the cluster's.
-func (r *remote) bind(ctx context.Context, b binding) error {
+func (n *Node) bind(ctx context.Context, b binding) error {
 	if !b.replace {
-		if err := r.checkCandidate(ctx); err != nil {
+		if err := n.checkCandidate(ctx); err != nil {
 			return err
 		}
 	}
-	random := r.b.meta.NewID()
+	random := n.metadata().NewID()
 	identity := hex.EncodeToString(random[8:])
-	marker := tiering.Marker(identity)
-	if err := r.unguarded.Put(ctx, marker, []byte(r.History()+"\n")); err != nil {
+	marker := Marker(identity)
+	if err := n.unguarded.Put(ctx, marker, []byte(n.History()+"\n")); err != nil {
 		return err
 	}
-	discard := func() { _ = r.unguarded.Delete(ctx, []string{marker}) } // a marker that is not recorded has no effect
-	sharing := append(r.NodesWith(ctx, marker), r.b.opts.NodeID)
-	if brokers := brokersOf(r.b.meta.Image()); 2*len(sharing) <= len(brokers) {
+	discard := func() { _ = n.unguarded.Delete(ctx, []string{marker}) } // a marker that is not recorded has no effect
+	sharing := append(n.NodesWith(ctx, marker), n.opts.NodeID)
+	if brokers := brokersOf(n.metadata().Image()); 2*len(sharing) <= len(brokers) {
 		discard()
 		slices.Sort(sharing)
 		return fmt.Errorf("a majority of the brokers %v must run with the same bucket and prefix, or the same shared "+
@@ -89,10 +88,10 @@ func (r *remote) bind(ctx context.Context, b binding) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, clusterCallTimeout)
 	defer cancel()
-	_, err := r.b.meta.Propose(limited, &controller.BindStore{Previous: b.previous, ID: identity})
-	switch r.b.meta.Image().Store() {
+	_, err := n.metadata().Propose(limited, &controller.BindStore{Previous: b.previous, ID: identity})
+	switch n.metadata().Image().Store() {
 	case identity:
-		r.b.log.Info("bound the cluster to its object store", "store", r.b.opts.RemoteLocation(), "identity", identity)
+		n.log.Info("bound the cluster to its object store", "store", n.opts.RemoteLocation(), "identity", identity)
 	case b.previous: // the command may still be applied
 	default:
 		discard()
@@ -101,20 +100,20 @@ func (r *remote) bind(ctx context.Context, b binding) error {
 }
 
 // checkCandidate returns an error if the cluster needs objects, and this node's store has never been the cluster's.
-func (r *remote) checkCandidate(ctx context.Context) error {
-	img, tiered := r.b.meta.Image(), false
+func (n *Node) checkCandidate(ctx context.Context) error {
+	img, tiered := n.metadata().Image(), false
 	for t := range img.Topics() {
 		tiered = tiered || t.Configs[image.RemoteStorage] == "true"
 	}
 	if !tiered {
 		return nil
 	}
-	if used, err := tiering.HasHistory(ctx, r.unguarded, img.Histories()); err != nil || used {
+	if used, err := HasHistory(ctx, n.unguarded, img.Histories()); err != nil || used {
 		return err
 	}
-	named, err := tiering.Named(ctx, r)
+	named, err := Named(ctx, n)
 	if err == nil && len(named) > 0 {
-		return fmt.Errorf("none of the cluster's %d objects is here, so %w", len(named), tiering.ErrForeignStore)
+		return fmt.Errorf("none of the cluster's %d objects is here, so %w", len(named), ErrForeignStore)
 	}
 	return err
 }
@@ -141,24 +140,24 @@ type existsRequest struct {
 	Name string `json:"name"`
 }
 
-func (r *remote) serveExists(ctx context.Context, _ rpc.Origin, request *existsRequest) (bool, error) {
-	if r.unguarded == nil {
+func (n *Node) serveExists(ctx context.Context, _ rpc.Origin, request *existsRequest) (bool, error) {
+	if n.unguarded == nil {
 		return false, nil
 	}
-	return tiering.Exists(ctx, r.unguarded, request.Name)
+	return Exists(ctx, n.unguarded, request.Name)
 }
 
-// NodesWith implements tiering.Cluster.
-func (r *remote) NodesWith(ctx context.Context, name string) (nodes []int32) {
+// NodesWith implements Cluster.
+func (n *Node) NodesWith(ctx context.Context, name string) (nodes []int32) {
 	ctx, cancel := context.WithTimeout(ctx, clusterCallTimeout)
 	defer cancel()
-	brokers := brokersOf(r.b.meta.Image())
+	brokers := brokersOf(n.metadata().Image())
 	has := make([]bool, len(brokers))
 	var calls sync.WaitGroup
 	for i, id := range brokers {
-		if id != r.b.id() {
+		if id != n.id() {
 			calls.Go(func() {
-				has[i], _ = r.exists.CallNode(ctx, id, &existsRequest{name}) // a node that fails is no witness
+				has[i], _ = n.exists.CallNode(ctx, id, &existsRequest{name}) // a node that fails is no witness
 			})
 		}
 	}
@@ -176,15 +175,15 @@ const bindingPoll = 250 * time.Millisecond
 
 // probe checks the store periodically, and when the binding changes. A failure is reported once it has lasted for a few
 // quick attempts, because the other nodes may still be starting.
-func (r *remote) probe(ctx context.Context) {
+func (n *Node) probe(ctx context.Context) {
 	const attempts = 5
 	for failures := 0; ctx.Err() == nil; {
-		b := r.binding()
-		err := r.checkStore(ctx, b)
-		if err == nil || errors.Is(err, tiering.ErrForeignStore) || errors.Is(err, tiering.ErrUnbound) {
-			r.shared.Store(err == nil)
+		b := n.binding()
+		err := n.checkStore(ctx, b)
+		if err == nil || errors.Is(err, ErrForeignStore) || errors.Is(err, ErrUnbound) {
+			n.shared.Store(err == nil)
 		}
-		pause := r.b.opts.Remote.Interval
+		pause := n.opts.Remote.Interval
 		if err == nil {
 			failures = 0
 		} else {
@@ -192,13 +191,13 @@ func (r *remote) probe(ctx context.Context) {
 			pause = min(pause, 100*time.Millisecond<<min(failures, 16))
 		}
 		if failures == attempts && ctx.Err() == nil {
-			r.b.log.Warn("cannot use the object store; this node uploads nothing", "store", r.b.opts.RemoteLocation(),
+			n.log.Warn("cannot use the object store; this node uploads nothing", "store", n.opts.RemoteLocation(),
 				"err", err)
 		}
 		if failures == 0 || failures >= attempts {
-			r.probed.Store(&err)
+			n.probed.Store(&err)
 		}
-		for ; pause > 0 && r.binding() == b && ctx.Err() == nil; pause -= bindingPoll {
+		for ; pause > 0 && n.binding() == b && ctx.Err() == nil; pause -= bindingPoll {
 			sleep(ctx, min(pause, bindingPoll))
 		}
 	}
@@ -217,12 +216,12 @@ func checkSettingLevel(img *image.Image, op *controller.ConfigOp) error {
 
 // checkReplacement rejects a request to replace a store other than the cluster's, which would have no effect. The value
 // in force is accepted, so that a request can be repeated after the identity has changed.
-func (r *remote) checkReplacement(op *controller.ConfigOp) error {
+func (n *Node) checkReplacement(op *controller.ConfigOp) error {
 	if op.Op != controller.OpSet || op.Name != config.ReplaceStore || op.Value == nil {
 		return nil
 	}
 	value := *op.Value
-	if value == "" || value == r.identity() || value == r.b.now().Remote.Replace {
+	if value == "" || value == n.Identity() || value == n.now().Remote.Replace {
 		return nil
 	}
 	return &controller.Rejection{
@@ -231,10 +230,10 @@ func (r *remote) checkReplacement(op *controller.ConfigOp) error {
 	}
 }
 
-// checkSetting rejects a change of a dynamic setting that the cluster's store does not allow.
-func (r *remote) checkSetting(op *controller.ConfigOp) error {
-	if err := checkSettingLevel(r.b.meta.Image(), op); err != nil {
+// CheckSetting rejects a change of a dynamic setting that the cluster's store does not allow.
+func (n *Node) CheckSetting(op *controller.ConfigOp) error {
+	if err := checkSettingLevel(n.metadata().Image(), op); err != nil {
 		return err
 	}
-	return r.checkReplacement(op)
+	return n.checkReplacement(op)
 }

@@ -1,4 +1,4 @@
-package broker
+package tiering
 
 import (
 	"context"
@@ -32,25 +32,26 @@ func (d *damagedPartition) trimCommand() string {
 }
 
 // damagedPartitions returns the damage that this node's replicas know of, with the losses first.
-func (r *remote) damagedPartitions() []damagedPartition {
+func (n *Node) damagedPartitions() []damagedPartition {
 	var lost, repairable []damagedPartition
-	img := r.b.meta.Image()
+	img := n.metadata().Image()
 	for shard := range img.Shards() {
-		store, ok := r.b.shards.store(shard.ID)
+		store, ok := n.local(shard.ID)
 		if !ok {
 			continue
 		}
 		for _, d := range store.Tiers().Damage() {
 			topic, ok := img.TopicByID(image.UUID(d.Queue.Topic))
-			if !ok || !belongs(img, shard.ID, d.Queue) {
+			if !ok || !slices.Contains(topic.OnShard(shard.ID), d.Queue.Number) {
 				continue
 			}
 			list := &repairable
 			if d.Lost {
 				list = &lost
 			}
-			if n := len(*list); n > 0 && (*list)[n-1].topic == topic.Name && (*list)[n-1].partition == d.Queue.Number {
-				(*list)[n-1].to = d.To
+			last := len(*list) - 1
+			if last >= 0 && (*list)[last].topic == topic.Name && (*list)[last].partition == d.Queue.Number {
+				(*list)[last].to = d.To
 				continue
 			}
 			*list = append(*list, damagedPartition{
@@ -66,19 +67,19 @@ func (r *remote) damagedPartitions() []damagedPartition {
 // stoppedTopic is a topic with remote.storage.enable=true whose records this node would not upload.
 type stoppedTopic struct{ topic, reason string }
 
-func (r *remote) stoppedTopics() (all []stoppedTopic) {
-	img := r.b.meta.Image()
-	o := r.b.now()
+func (n *Node) stoppedTopics() (all []stoppedTopic) {
+	img := n.metadata().Image()
+	o := n.now()
 	for topic := range img.Topics() {
 		tiering := topic.Tiering(o.Remote.LocalMs, o.Remote.LocalBytes)
-		if !tiering.Enabled || !r.b.opts.IsBroker() || len(all) == maxProblems {
+		if !tiering.Enabled || !n.opts.IsBroker() || len(all) == maxProblems {
 			continue
 		}
-		policy := topicPolicy(img, topic, o)
+		policy := o.TopicPolicy(img, topic)
 		reason := uploadObstacle(tiering, &policy)
 		switch {
 		case reason != "" || tiering.CopyDisabled:
-		case r.store == nil:
+		case n.store == nil:
 			reason = "the node has remote.log.storage.system.enable=false; enable it"
 		case o.Remote.ReadOnly:
 			reason = "the node has remote.log.storage.read.only=true; unset it when the store has been changed"
@@ -111,18 +112,18 @@ func uploadObstacle(t image.Tiering, p *rocketcore.RetentionPolicy) string {
 }
 
 // logProblems logs each problem when it appears or changes, until ctx is done.
-func (r *remote) logProblems(ctx context.Context) {
+func (n *Node) logProblems(ctx context.Context) {
 	var damaged []damagedPartition
 	var stopped []stoppedTopic
-	for sleep(ctx, r.b.opts.Remote.Interval) {
-		if r.History() == "" {
+	for sleep(ctx, n.opts.Remote.Interval) {
+		if n.History() == "" {
 			continue
 		}
 		knownDamaged, knownStopped := damaged, stopped
-		damaged = r.damagedPartitions()
-		stopped = r.stoppedTopics()
+		damaged = n.damagedPartitions()
+		stopped = n.stoppedTopics()
 		for _, d := range damaged {
-			log := r.b.log.With("topic", d.topic, "partition", d.partition, "first", d.from, "last", d.to-1,
+			log := n.log.With("topic", d.topic, "partition", d.partition, "first", d.from, "last", d.to-1,
 				"object", d.object, "err", d.cause)
 			switch {
 			case slices.Contains(knownDamaged, d):
@@ -135,7 +136,7 @@ func (r *remote) logProblems(ctx context.Context) {
 		}
 		for _, s := range stopped {
 			if !slices.Contains(knownStopped, s) {
-				r.b.log.Warn("a tiered topic is not uploaded", "topic", s.topic, "reason", s.reason)
+				n.log.Warn("a tiered topic is not uploaded", "topic", s.topic, "reason", s.reason)
 			}
 		}
 	}
