@@ -72,7 +72,7 @@ func (a *API) Service() *service.Service { return a.b.fronts.service }
 func (a *API) Metrics() *metrics.Registry { return a.b.metrics }
 
 // Image returns the latest metadata image.
-func (a *API) Image() *image.Image { return a.b.shards.image() }
+func (a *API) Image() *image.Image { return a.b.shards.Image() }
 
 // NodeID returns the id of this node.
 func (a *API) NodeID() int32 { return a.b.NodeID() }

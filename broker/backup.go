@@ -22,7 +22,7 @@ func newCopies(b *Broker) *backups.Copies {
 			if b.shards == nil {
 				return nil, false
 			}
-			return b.shards.store(id)
+			return b.shards.Store(id)
 		},
 	}
 	if b.peers == nil {
@@ -41,13 +41,4 @@ func newCopies(b *Broker) *backups.Copies {
 // TieredObjects returns the objects of tiered storage that the cluster's shards need.
 func (b *Broker) TieredObjects(ctx context.Context) (map[string]bool, error) {
 	return tiering.Named(ctx, b.remote)
-}
-
-// openTiering opens the node's object store.
-func openTiering(b *Broker) (*tiering.Node, error) {
-	return tiering.Open(tiering.Config{
-		Options: &b.opts, Current: b.now, Metadata: b.metadata.Load,
-		Serving: func() bool { return b.serving.Load() != nil }, Replica: node{b}.Store,
-		Backups: b.backups, Calls: b.calls, Metrics: b.metrics, Run: b.run,
-	})
 }

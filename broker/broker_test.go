@@ -139,21 +139,6 @@ func TestStartupReconcilesQueues(t *testing.T) {
 	}
 }
 
-// A new shard leader with stale metadata does not delete the queues of topics that it does not know yet.
-func TestStaleLeaderKeepsQueues(t *testing.T) {
-	b := open(t, testOptions(vfs.NewMemory()))
-	before := b.meta.Image()
-	topic := ensure(t, b, "orders", 1)
-	must.OK(t, put(t, b, topic, 0))
-	if _, err := newAssigner(b.shards).reconcile(testContext(t), before); err != nil {
-		t.Fatal(err)
-	}
-	store, _ := node{b}.Store(0)
-	if bounds, err := store.Bounds(queue(topic, 0)); err != nil || bounds.End != 1 {
-		t.Errorf("the queue's bounds are %+v, %v; a record was acknowledged", bounds, err)
-	}
-}
-
 // A failed write is not retried: the node reports the error and can be closed, and a restart finds all acknowledged
 // records.
 func TestDiskFailureFailsNode(t *testing.T) {
@@ -207,7 +192,7 @@ func TestRetentionFollowsTheImage(t *testing.T) {
 	o.Topics.RetentionTime, o.Topics.RetentionBytes = time.Hour, 1000
 	b := open(t, o)
 	topic := ensure(t, b, "orders", 1)
-	policy := func() rocketcore.RetentionPolicy { return b.shards.retention(0, queue(topic, 0)) }
+	policy := func() rocketcore.RetentionPolicy { return b.shards.Retention(0, queue(topic, 0)) }
 	const week = 7 * 24 * time.Hour
 	if p := policy(); p.MaxAge != time.Hour || p.MaxBytes != 1000 || p.SegmentBytes != o.Storage.SegmentBytes ||
 		p.SegmentAge != week {
@@ -259,7 +244,7 @@ func TestRetentionFollowsTheImage(t *testing.T) {
 			t.Errorf("%s=%s: %+v, want %+v", step.name, step.value, p, step.want)
 		}
 	}
-	if p := b.shards.retention(0, message.Queue{Topic: message.TopicID{9}}); p != (rocketcore.RetentionPolicy{}) {
+	if p := b.shards.Retention(0, message.Queue{Topic: message.TopicID{9}}); p != (rocketcore.RetentionPolicy{}) {
 		t.Errorf("unknown queue: %+v", p)
 	}
 }
@@ -274,4 +259,8 @@ func TestLockedDirectoryNamesOwner(t *testing.T) {
 		!want.MatchString(err.Error()) {
 		t.Errorf("%v, want %s", err, want)
 	}
+}
+
+func queue(t *image.Topic, number int) message.Queue {
+	return message.Queue{Topic: message.TopicID(t.ID), Number: int32(number)}
 }

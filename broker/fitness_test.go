@@ -159,7 +159,7 @@ func TestSingleNodeReportsHungDisk(t *testing.T) {
 
 func shardTerms(b *Broker) map[image.ShardID]raftlog.Term {
 	terms := map[image.ShardID]raftlog.Term{}
-	for id, store := range *b.shards.open.Load() {
+	for id, store := range b.shards.Stores() {
 		_, terms[id] = store.Log().Leader()
 	}
 	return terms

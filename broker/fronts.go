@@ -41,7 +41,7 @@ func newFronts(b *Broker) (_ *fronts, err error) {
 		return nil, err
 	}
 	s, err := service.New(service.Config{
-		Config:  env.Config{Node: node{b}, Calls: b.calls, Leaders: b.shards.leaders, Log: b.log, Metrics: b.metrics},
+		Config:  env.Config{Node: node{b}, Calls: b.calls, Leaders: b.shards.Leaders(), Log: b.log, Metrics: b.metrics},
 		Access:  access.Config{Authorizer: b.authorizer, Quotas: &b.quotas, Passwords: keys, MustSign: b.opts.MustSign},
 		Options: serviceOptions(b.now()),
 	})

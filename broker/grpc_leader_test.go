@@ -17,7 +17,7 @@ import (
 func (p *pushConsumer) leader() int {
 	shard, _ := node{p.nodes[0]}.Image().ShardByName(p.broker)
 	return slices.IndexFunc(p.nodes, func(b *Broker) bool {
-		store, open := b.shards.store(shard.ID)
+		store, open := b.shards.Store(shard.ID)
 		return open && store.Log().IsLeader()
 	})
 }
@@ -27,7 +27,7 @@ func (p *pushConsumer) moveLeader() {
 	bubble.Sleep(time.Second)
 	b := p.nodes[p.leader()]
 	shard, _ := node{b}.Image().ShardByName(p.broker)
-	store, _ := b.shards.store(shard.ID)
+	store, _ := b.shards.Store(shard.ID)
 	must.OK(p.t, store.Log().HandOver(p.t.Context()))
 }
 

@@ -14,24 +14,6 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 )
 
-// A log that must be verified and replayed reports its progress and its completion.
-func TestRecoveryProgressIsReported(t *testing.T) {
-	fs := vfs.NewFault(1)
-	b := open(t, testOptions(fs))
-	topic := ensure(t, b, "orders", 1)
-	for range 20 {
-		must.OK(t, put(t, b, topic, 0))
-	}
-	killed := fs.Copy(vfs.Loss{}) // a clean stop would leave nothing to apply
-	must.OK(t, b.Close())
-	b = open(t, testOptions(killed))
-	recovery := b.shards.opening.Progress()
-	if recovery.Checked == 0 || recovery.Checked != recovery.Bytes || recovery.Entries < 20 ||
-		recovery.Applied != recovery.Entries {
-		t.Errorf("recovery progress of an opened log is %+v", recovery)
-	}
-}
-
 // A gRPC client on the HTTP port gets an error that names the right port, and other clients can use HTTP/2.
 func TestGRPCOnTheHTTPListener(t *testing.T) {
 	b := open(t, testOptions(vfs.NewMemory()))

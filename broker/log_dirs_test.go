@@ -46,7 +46,7 @@ func twoDirs(t *testing.T) config.Options {
 
 // records returns the number of records that a node can serve.
 func records(b *Broker) (n int64) {
-	for _, store := range *b.shards.open.Load() {
+	for _, store := range b.shards.Stores() {
 		for _, q := range store.Queues().List() {
 			bounds, _ := store.Bounds(q) // the queue exists
 			n += int64(bounds.End)
@@ -62,9 +62,10 @@ func TestSingleNodeWithoutLogDir(t *testing.T) {
 	for _, dirs := range [][]string{nil, {"empty"}} {
 		without.ExtraDirs = dirs
 		b := open(t, without)
-		if lost, outage := b.shards.lostReplicas(), b.shards.findOutage().String(); len(lost) != 1 || records(b) != 1 ||
-			!strings.Contains(outage, "log directory") {
-			t.Errorf("with %q: %d records; lost replicas %v; outage %q", dirs, records(b), lost, outage)
+		await(t, "the outage is noticed", func() bool { return b.shards.Outage() != "" })
+		lost := metric(b, "duolog_replicas_lost")
+		if outage := b.shards.Outage(); lost != "1" || records(b) != 1 || !strings.Contains(outage, "log directory") {
+			t.Errorf("with %q: %d records; %s lost replicas; outage %q", dirs, records(b), lost, outage)
 		}
 		must.OK(t, b.Close())
 	}

@@ -74,7 +74,7 @@ func TestReplicaMoves(t *testing.T) {
 	}
 	reassign := func(ids ...image.NodeID) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(testContext(t), reportTimeout*5)
+		ctx, cancel := context.WithTimeout(testContext(t), 2*time.Second*5)
 		defer cancel()
 		if _, err := nodes[1].meta.Propose(ctx, &controller.PlaceReplicas{Shard: home, Nodes: ids}); err != nil {
 			t.Fatal(err)
@@ -94,7 +94,7 @@ func TestReplicaMoves(t *testing.T) {
 	t.Cleanup(func() { _ = nodes[0].Close() })
 	old, _ := from.ReplicaOn(1)
 	holds := func(b *Broker, id uint64) bool {
-		store, open := b.shards.store(home)
+		store, open := b.shards.Store(home)
 		return open && store.Log().Status().Replica == raftlog.ReplicaID(id)
 	}
 	if !holds(nodes[0], old.ID) {
@@ -156,7 +156,7 @@ func TestShardsPerNode(t *testing.T) {
 		b, err := Open(testContext(t), o, nil)
 		must.OK(t, err)
 		want := max(count, len(slices.Collect(b.meta.Image().Shards()))) // shards are never removed
-		await(t, "the shards are there", func() bool { return len(*b.shards.open.Load()) == want })
+		await(t, "the shards are there", func() bool { return len(b.shards.Stores()) == want })
 		topic := ensure(t, b, fmt.Sprint("orders-", count), int32(want))
 		homes := map[image.ShardID]bool{}
 		for number, home := range topic.Queues {

@@ -1,12 +1,17 @@
 package broker
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/duolog/duolog/kafkacompat"
 	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/service/env"
 )
@@ -24,7 +29,7 @@ var (
 func (n node) ID() image.NodeID { return n.b.id() }
 
 // Image returns the latest metadata image.
-func (n node) Image() *image.Image { return n.b.shards.image() }
+func (n node) Image() *image.Image { return n.b.shards.Image() }
 
 // Barrier waits until Image includes every change committed before the call.
 func (n node) Barrier(ctx context.Context) error {
@@ -35,11 +40,11 @@ func (n node) Barrier(ctx context.Context) error {
 func (n node) Changed(after uint64) <-chan struct{} { return n.b.meta.Changed(after) }
 
 // Store is this node's replica of a shard.
-func (n node) Store(id image.ShardID) (*rocketcore.Store, bool) { return n.b.shards.store(id) }
+func (n node) Store(id image.ShardID) (*rocketcore.Store, bool) { return n.b.shards.Store(id) }
 
 // awaitQueues waits until the local shards are in sync with the current image.
 func (n node) awaitQueues(ctx context.Context) error {
-	return n.b.shards.assign.awaitVersion(ctx, n.Image().Version())
+	return n.b.shards.AwaitQueues(ctx, n.Image().Version())
 }
 
 // Propose appends a command to the metadata log. When it returns, the local image includes the change and new queues
@@ -56,7 +61,7 @@ func (n node) Propose(ctx context.Context, cmd controller.Command) (any, error) 
 	case *controller.GrowTopics:
 		opensQueues = true
 	case *controller.RemoveNode:
-		if err := n.b.shards.checkRemovable(ctx, cmd.Node); err != nil {
+		if err := n.b.shards.CheckRemovable(ctx, cmd.Node); err != nil {
 			return nil, err
 		}
 	}
@@ -130,3 +135,43 @@ func (b *Broker) topicMessageBytes() int32 {
 
 // Unfit reports whether the node has a problem.
 func (n node) Unfit() bool { return len(n.b.fitness.Problems()) > 0 }
+
+// QuorumLeader is the node that leads the metadata quorum.
+func (n node) QuorumLeader() image.NodeID { return n.b.meta.QuorumLeader() }
+
+// Elect transfers a shard's leadership to the replica that an operator chose. The replica first becomes the preferred
+// leader; otherwise it would transfer leadership back.
+func (n node) Elect(ctx context.Context, shard *image.Shard, to image.Replica) (int64, error) {
+	store, ok := n.Store(shard.ID)
+	if !ok {
+		return 0, rocketcore.ErrNotLeader
+	}
+	if err := n.b.shards.AwaitCandidate(ctx, to, store); err != nil {
+		return 0, err
+	}
+	others := slices.DeleteFunc(shard.Nodes(), func(id image.NodeID) bool { return id == to.Node })
+	if _, err := n.Propose(ctx,
+		&controller.PlaceReplicas{Shard: shard.ID, Nodes: slices.Insert(others, 0, to.Node)}); err != nil {
+		return 0, err
+	}
+	err := store.Log().Transfer(ctx, raftlog.ReplicaID(to.ID))
+	leader, term := store.Log().Leader()
+	if leader != raftlog.ReplicaID(to.ID) {
+		return 0, fmt.Errorf("the replica became the preferred leader but has not taken over yet: %w",
+			cmp.Or(err, errors.New("another replica was elected")))
+	}
+	return int64(term), nil
+}
+
+// LogDirs describes the node's log directories.
+func (n node) LogDirs() (all []kafkacompat.LogDir) {
+	for _, d := range n.b.dirs.All() {
+		out := kafkacompat.LogDir{Path: d.Absolute, Offline: d.Offline(), Free: -1, Total: -1}
+		if !out.Offline {
+			out.Free, out.Total = d.Space()
+		}
+		out.Shards = n.b.shards.In(d)
+		all = append(all, out)
+	}
+	return all
+}

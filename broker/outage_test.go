@@ -15,7 +15,6 @@ import (
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/kraft/controller"
-	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -115,7 +114,10 @@ func TestShardMajorityDown(t *testing.T) {
 		must.OK(t, b.Close())
 	}
 	for _, b := range nodes[2:] {
-		await(t, "a node notices", func() bool { o := b.shards.outage.Load(); return o != nil && o.count == len(lost) })
+		await(t, "a node notices", func() bool {
+			all, _ := b.shards.UnavailablePartitions()
+			return all == len(lost)
+		})
 		_, text := liveness(b)
 		for _, want := range []string{"2 of 5 partitions are unavailable for writes (orders-",
 			"nodes 1 and 2 do not respond; start them"} {
@@ -200,14 +202,5 @@ func TestNewDiskLogsNoWarnings(t *testing.T) {
 	}
 	if lines := strings.Count(said.String(), "\n"); lines > 5 {
 		t.Errorf("%d warnings:\n%s", lines, said)
-	}
-}
-
-func TestOutageWithoutPartitionsNamesShards(t *testing.T) {
-	for _, all := range []int{0, 4} {
-		o := &outage{names: []string{"broker-1"}, all: all, down: []image.NodeID{2}}
-		if got := o.String(); !strings.HasPrefix(got, "shard broker-1 is unavailable (it has no partitions): node 2 ") {
-			t.Errorf("with %d partitions elsewhere: %s", all, got)
-		}
 	}
 }

@@ -60,10 +60,10 @@ func (b *Broker) usage() kraft.Usage {
 	u.NoPartitionBalancer = b.now().Placement.NoPartitionBalancer
 	if f := b.serving.Load(); f != nil {
 		u.Routes = f.clients.CachedRoutes()
-		for id, store := range *b.shards.open.Load() {
+		for id, store := range b.shards.Stores() {
 			u.Shards[id] = store.Space().DiskBytes()
 		}
-		u.Loads = b.shards.load.measure(*b.shards.open.Load(), 4*b.now().Placement.BalancerInterval)
+		u.Loads = b.shards.Loads(4 * b.now().Placement.BalancerInterval)
 		for _, p := range f.service.Moves.Progress() {
 			u.Moves = append(u.Moves, kraft.MoveProgress(p))
 		}

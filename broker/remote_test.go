@@ -107,7 +107,7 @@ func (c *tieredCluster) delete(name string) {
 
 func (c *tieredCluster) leader(topic *image.Topic, partition int) *rocketcore.Store {
 	for _, b := range c.nodes {
-		if store, ok := b.shards.store(topic.Queues[partition].Shard); ok && store.Log().IsLeader() {
+		if store, ok := b.shards.Store(topic.Queues[partition].Shard); ok && store.Log().IsLeader() {
 			return store
 		}
 	}

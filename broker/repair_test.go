@@ -87,7 +87,7 @@ func newStoredTopic(t *testing.T, nodes []*Broker, dir string) *storedTopic {
 		await(t, "the records move to "+dir, func() bool {
 			// the newest batch is not compacted, and packing needs two newer checkpoints
 			write([]byte("a later record"))
-			store, _ := b.shards.store(s.shard())
+			store, _ := b.shards.Store(s.shard())
 			must.OK(t,
 				errors.Join(store.Log().Checkpoint(), store.Compactor().Compact(testContext(t)),
 					store.Space().Retain(testContext(t))))
@@ -105,7 +105,7 @@ func (s *storedTopic) onLeader(description string, do func(*rocketcore.Store) er
 	s.t.Helper()
 	await(s.t, description, func() bool {
 		return slices.ContainsFunc(s.nodes, func(b *Broker) bool {
-			store, open := b.shards.store(s.shard())
+			store, open := b.shards.Store(s.shard())
 			leader = b
 			return open && store.Log().Serving() && do(store) == nil
 		})
@@ -115,9 +115,9 @@ func (s *storedTopic) onLeader(description string, do func(*rocketcore.Store) er
 
 // find returns the position of a record's value on a node.
 func (s *storedTopic) find(b *Broker, record int) (file string, off int64) {
-	id, err := raftlog.ReadIdentity(b.opts.FS, b.shards.dir(s.shard()))
+	id, err := raftlog.ReadIdentity(b.opts.FS, b.shards.Dir(s.shard()))
 	must.OK(s.t, err)
-	dir := path.Join(b.shards.dir(s.shard()), fmt.Sprint(id.Generation), s.dir)
+	dir := path.Join(b.shards.Dir(s.shard()), fmt.Sprint(id.Generation), s.dir)
 	names, _ := b.opts.FS.List(dir) // it may not exist yet
 	for _, name := range names {
 		content, _ := vfs.ReadFile(b.opts.FS, path.Join(dir, name), 8<<20) // it may be gone
@@ -166,7 +166,7 @@ func (s *storedTopic) read(store *rocketcore.Store, from message.Offset) error {
 func (s *storedTopic) awaitRepaired(b *Broker) {
 	s.t.Helper()
 	await(s.t, fmt.Sprintf("node %d is repaired", b.id()), func() bool {
-		store, open := b.shards.store(s.shard())
+		store, open := b.shards.Store(s.shard())
 		return open && s.read(store, 0) == nil && metric(b, "duolog_corrupt_files") == "0"
 	})
 }
@@ -219,9 +219,9 @@ func TestCorruptReplicaRejectsLeadership(t *testing.T) {
 	options[0].Storage.Scrub.InjectedNoRepair = true
 	s := newStoredTopic(t, openTogether(t, options), "log")
 	s.corrupt(s.nodes[0], 3)
-	store, _ := s.nodes[0].shards.store(s.shard())
+	store, _ := s.nodes[0].shards.Store(s.shard())
 	await(t, "the corruption is recorded", func() bool { return s.read(store, 0) != nil && store.Log().Corrupt() })
-	for id, other := range *s.nodes[0].shards.open.Load() {
+	for id, other := range s.nodes[0].shards.Stores() {
 		await(t, fmt.Sprintf("node 1 accepts shard %d only if it is sound", id), func() bool {
 			uid := other.Log().UID()
 			report, err := s.nodes[1].fitness.ReportOf(testContext(t), 1, uid)
@@ -268,7 +268,7 @@ func TestScrubberRepairsUnreadFiles(t *testing.T) {
 	ensure(t, b, "other", 1)
 	must.OK(t, b.meta.Checkpoint())
 	original := map[string][]byte{}
-	for _, dir := range []string{b.shards.dir(s.shard()) + "/index", b.shards.dir(s.shard()) + "/keys",
+	for _, dir := range []string{b.shards.Dir(s.shard()) + "/index", b.shards.Dir(s.shard()) + "/keys",
 		"data/metadata/1/ckpt"} {
 		await(t, dir+" has a file", func() bool {
 			names, _ := o.FS.List(dir) // it may not exist yet
@@ -307,7 +307,7 @@ func TestSingleNodeReportsCorruption(t *testing.T) {
 			b := open(t, options[0])
 			s := newStoredTopic(t, []*Broker{b}, dir)
 			file := s.corrupt(b, 0)
-			store, _ := b.shards.store(s.shard())
+			store, _ := b.shards.Store(s.shard())
 			err := s.read(store, 0)
 			await(t, "the corruption is logged", func() bool {
 				return strings.Contains(log.String(), "corrupt file detected")

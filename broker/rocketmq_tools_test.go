@@ -214,7 +214,7 @@ func TestReadAheadMode(t *testing.T) {
 	b := open(t, testOptions(fs))
 	a := newAdmin(t, []*Broker{b})
 	must.OK(t, put(t, b, ensure(t, b, "T", 1), 0))
-	store, _ := b.shards.store(0)
+	store, _ := b.shards.Store(0)
 	location, err := store.Log().Locate(store.Log().Applied())
 	must.OK(t, err)
 	for _, mode := range []string{"1", "0"} {

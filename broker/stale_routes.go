@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/ticks"
-	"github.com/duolog/duolog/service/route"
 )
 
 // RocketMQ's remoting clients refresh their routes on a timer, and neither an error nor a closed connection makes them
@@ -26,38 +25,18 @@ func (b *Broker) forwardStaleRoutes() {
 	if limit <= 0 || b.fronts == nil || b.peers == nil || b.Err() != nil || !b.listeners.HasRemotingClients() {
 		return
 	}
-	b.shards.handOver(b.ctx)
+	b.shards.HandOver(b.ctx)
 	b.log.Info("forwarding requests until RocketMQ clients have refreshed their routes", "limit", limit)
 	ctx, cancel := context.WithTimeout(b.ctx, limit)
 	defer cancel()
 	leaderless := 0
 	for range ticks.Every(ctx, staleRouteInterval) {
 		leaderless++
-		if b.hasLeaderElsewhere(ctx) {
+		if b.shards.HasLeaderElsewhere(ctx) {
 			leaderless = 0
 		}
 		if b.Err() != nil || !b.listeners.HasRemotingClients() || leaderless == leaderlessChecks {
 			return
 		}
 	}
-}
-
-// hasLeaderElsewhere reports whether one of this node's shards is led by a node that is not stopping too.
-func (b *Broker) hasLeaderElsewhere(ctx context.Context) bool {
-	img := b.shards.image()
-	for id, store := range *b.shards.open.Load() {
-		shard, ok := img.Shard(id)
-		if !ok {
-			continue
-		}
-		leader := route.LeaderOf(shard)
-		if leader == b.id() {
-			continue
-		}
-		report, err := b.fitness.ReportOf(ctx, leader, store.Log().UID())
-		if err == nil && report.Declines == "" {
-			return true
-		}
-	}
-	return false
 }

@@ -1,12 +1,8 @@
 package broker
 
 import (
-	"cmp"
-
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/diskspace"
-	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/rocketcore"
 )
 
 // newStats creates the node's statistics collector. The shards must exist.
@@ -14,11 +10,7 @@ func newStats(b *Broker) *stats.Collector {
 	return stats.New(b.ctx, stats.Node{
 		Options: b.now, Metadata: b.meta, DataDir: b.fullestDir, Listeners: b.clientListeners,
 		Disk:   func() *diskspace.Monitor { return b.dirs.Fullest().Disk.Monitor },
-		Stores: func() map[image.ShardID]*rocketcore.Store { return *b.shards.open.Load() },
-		Outage: func() (all, local int) {
-			o := cmp.Or(b.shards.outage.Load(), &outage{})
-			return o.count, o.held
-		},
+		Stores: b.shards.Stores, Outage: b.shards.UnavailablePartitions,
 		Problems: b.fitness.Problems, Calls: b.calls,
 	})
 }
@@ -30,4 +22,11 @@ func (b *Broker) clientListeners() (all []stats.Listener) {
 		}
 	}
 	return all
+}
+
+// fullestDir is node.DataDir for the directory that is closest to rejecting writes.
+func (b *Broker) fullestDir() (dir string, free, total int64) {
+	d := b.dirs.Fullest()
+	free, total = d.Space()
+	return d.Absolute, free, total
 }

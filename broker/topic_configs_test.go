@@ -59,7 +59,7 @@ func TestTopicConfigsOverrideNode(t *testing.T) {
 		t.Errorf("larger than can be stored: %v", err)
 	}
 	kept, _ := node{b}.Image().Topic("kept")
-	if policy := b.shards.retention(0, queue(kept, 0)); policy.MaxAge != 0 || policy.MaxBytes != 0 ||
+	if policy := b.shards.Retention(0, queue(kept, 0)); policy.MaxAge != 0 || policy.MaxBytes != 0 ||
 		policy.KeepNothing {
 		t.Errorf("without a policy old records go by %+v", policy)
 	}
@@ -72,7 +72,7 @@ func TestCleanupPolicyOverride(t *testing.T) {
 	policies := func() (all []rocketcore.RetentionPolicy) {
 		for _, name := range []string{"own", "kept", "delete"} {
 			topic, _ := node{b}.Image().Topic(name)
-			all = append(all, b.shards.retention(0, queue(topic, 0)))
+			all = append(all, b.shards.Retention(0, queue(topic, 0)))
 		}
 		return all
 	}

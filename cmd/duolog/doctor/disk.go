@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/duolog/duolog/broker"
+	"github.com/duolog/duolog/broker/shards"
 	"github.com/duolog/duolog/cmd/duolog/output"
 	"github.com/duolog/duolog/internal/shell"
 )
@@ -26,17 +26,17 @@ type diskUser struct {
 // diskKinds has, for each kind of data, its description and the advice for a topic that is named by %[1]s. In a
 // command, %[2]s is the topic, and %[3]s the topic with a new retention.
 var diskKinds = map[string]struct{ label, advice string }{
-	broker.UsageCompacted: {"compacted",
+	shards.UsageCompacted: {"compacted",
 		"%[1]s is compacted, so retention.ms alone does not apply: delete keys with tombstones, " +
 			"lower its min.compaction.lag.ms if set, or expire old keys with cleanup.policy=compact,delete"},
-	broker.UsageRetention: {
+	shards.UsageRetention: {
 		"limited by retention",
 		"shorten the retention of %[1]s: duolog topic alter %[3]s",
 	},
-	broker.UsageUnlimited: {"unlimited retention",
+	shards.UsageUnlimited: {"unlimited retention",
 		"give %[1]s a retention limit (duolog topic alter %[3]s) " +
 			"or delete its records (duolog topic purge %[2]s)"},
-	broker.UsageDelayed: {"delayed messages",
+	shards.UsageDelayed: {"delayed messages",
 		"retention does not apply to the delayed messages of %[1]s until they are due: " +
 			"list them (duolog delay list %[2]s), then recall or flush them"},
 }
@@ -61,7 +61,7 @@ func (v *nodeCheck) checkDisk(values map[string]float64) {
 	case free < reserve:
 		verdict, message = Wrong,
 			message+fmt.Sprintf("; writes are rejected because %s are reserved", output.Mebibytes(reserve))
-	case percent >= limit-broker.DiskAdvicePercent:
+	case percent >= limit-shards.DiskAdvicePercent:
 		message += fmt.Sprintf("; writes will be rejected at %d %% or more", limit)
 	case free < reserve*3/2:
 		message += fmt.Sprintf("; writes will be rejected below %s", output.Mebibytes(reserve))

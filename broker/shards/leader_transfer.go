@@ -1,10 +1,8 @@
-package broker
+package shards
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,10 +12,10 @@ import (
 	"github.com/duolog/duolog/broker/fitness"
 	"github.com/duolog/duolog/broker/stats"
 	"github.com/duolog/duolog/internal/ticks"
-	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore"
+	"github.com/duolog/duolog/service/route"
 )
 
 // A shard's leader transfers leadership in these cases:
@@ -39,11 +37,11 @@ func (l *leadership) transfer(ctx context.Context) {
 	var healthySince time.Time // zero while the preferred leader cannot lead
 	warned := false            // the warning that Kafka clients cannot reach the shard was logged
 	for range ticks.Every(ctx, fitness.TransferInterval) {
-		shard, ok := l.b.meta.Image().Shard(l.id)
+		shard, ok := l.meta.Image().Shard(l.shard)
 		if !ok {
 			continue
 		}
-		if state := l.b.fitness.Of(l.dir); state.Persists {
+		if state := l.fitness.Of(l.dir); state.Persists {
 			l.transferToAny(ctx, shard, shard.Replicas, "node is unfit to lead", state.Problem)
 			healthySince = time.Time{}
 			continue
@@ -51,14 +49,14 @@ func (l *leadership) transfer(ctx context.Context) {
 		if l.dir.Disk.Full() != nil {
 			l.transferToAny(ctx, shard, shard.Replicas, "disk full", stats.Problem{})
 		}
-		if !l.hasKafkaListener(l.b.id()) {
+		if !l.hasKafkaListener(l.id()) {
 			candidates := slices.DeleteFunc(slices.Clone(shard.Replicas), func(r image.Replica) bool {
 				return !l.hasKafkaListener(r.Node)
 			})
 			l.transferToAny(ctx, shard, candidates, "this node has no Kafka listener", stats.Problem{})
 			if len(candidates) == 0 && !warned && l.anyKafkaListener() {
 				warned = true
-				l.b.log.Warn("Kafka clients cannot reach shard: none of the nodes with a Kafka listener has a replica",
+				l.log.Warn("Kafka clients cannot reach shard: none of the nodes with a Kafka listener has a replica",
 					"shard", shard.Name)
 			}
 		}
@@ -72,21 +70,21 @@ func (l *leadership) transferToAny(
 	ctx context.Context, shard *image.Shard, replicas []image.Replica, reason string, problem stats.Problem,
 ) {
 	log := l.store.Log()
-	to, found := l.b.fitness.Successor(ctx, log, l.eligible(replicas), problem)
+	to, found := l.fitness.Successor(ctx, log, l.eligible(replicas), problem)
 	if !found {
 		return
 	}
 	err := fitness.TransferTo(ctx, log, to)
-	l.b.log.Warn(reason+": transferring shard leadership", "shard", shard.Name, "node", to.Node, "err", err)
+	l.log.Warn(reason+": transferring shard leadership", "shard", shard.Name, "node", to.Node, "err", err)
 }
 
 // handBack transfers leadership to the preferred leader once that has been healthy for handBackAfter. It returns the
 // time since which it has been healthy.
 func (l *leadership) handBack(ctx context.Context, shard *image.Shard, healthySince time.Time) time.Time {
 	preferred := shard.Replicas[0]
-	node, ok := l.b.meta.Image().Node(preferred.Node)
+	node, ok := l.meta.Image().Node(preferred.Node)
 	switch {
-	case !ok || node.Fenced || node.ID == l.b.id() || l.b.now().Placement.KeepLeaders:
+	case !ok || node.Fenced || node.ID == l.id() || l.now().Placement.KeepLeaders:
 		return time.Time{}
 	case healthySince.IsZero():
 		return time.Now()
@@ -94,37 +92,37 @@ func (l *leadership) handBack(ctx context.Context, shard *image.Shard, healthySi
 		return healthySince
 	}
 	report, ok := l.couldLead(ctx, preferred, l.store)
-	if !ok || !l.b.fitness.CanTakeBack(report, l.dir) {
+	if !ok || !l.fitness.CanTakeBack(report, l.dir) {
 		return time.Time{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, fitness.TransferTimeout)
 	defer cancel()
 	if err := l.store.Log().Transfer(ctx, raftlog.ReplicaID(preferred.ID)); err != nil && ctx.Err() == nil {
-		l.b.log.Warn("failed to transfer shard leadership to the preferred leader", "shard", l.id, "err", err)
+		l.log.Warn("failed to transfer shard leadership to the preferred leader", "shard", l.shard, "err", err)
 	}
 	return time.Time{} // a failed transfer is not retried immediately
 }
 
 // couldLead is fitness.Monitor.Candidate for an eligible replica of a shard.
-func (s *shards) couldLead(ctx context.Context, r image.Replica, store *rocketcore.Store) (*fitness.Report, bool) {
+func (s *Set) couldLead(ctx context.Context, r image.Replica, store *rocketcore.Store) (*fitness.Report, bool) {
 	if len(s.eligible([]image.Replica{r})) == 0 {
 		return nil, false
 	}
-	return s.b.fitness.Candidate(ctx, store.Log(), r)
+	return s.fitness.Candidate(ctx, store.Log(), r)
 }
 
 // eligible returns the replicas whose nodes clients can reach as well as this one. Stale metadata may show a node as
 // fenced that no longer is; the node's own report then decides.
-func (s *shards) eligible(replicas []image.Replica) []image.Replica {
-	stale := s.b.fitness.Stale()
+func (s *Set) eligible(replicas []image.Replica) []image.Replica {
+	stale := s.fitness.Stale()
 	return slices.DeleteFunc(slices.Clone(replicas), func(r image.Replica) bool {
-		node, ok := s.b.meta.Image().Node(r.Node)
-		return !ok || node.Fenced && !stale || s.hasKafkaListener(s.b.id()) && !s.hasKafkaListener(r.Node)
+		node, ok := s.meta.Image().Node(r.Node)
+		return !ok || node.Fenced && !stale || s.hasKafkaListener(s.id()) && !s.hasKafkaListener(r.Node)
 	})
 }
 
-func (s *shards) anyKafkaListener() bool {
-	for node := range s.b.meta.Image().Nodes() {
+func (s *Set) anyKafkaListener() bool {
+	for node := range s.meta.Image().Nodes() {
 		if s.hasKafkaListener(node.ID) {
 			return true
 		}
@@ -133,46 +131,46 @@ func (s *shards) anyKafkaListener() bool {
 }
 
 // hasKafkaListener reports whether a node has a Kafka listener.
-func (s *shards) hasKafkaListener(id image.NodeID) bool {
-	node, ok := s.b.meta.Image().Node(id)
+func (s *Set) hasKafkaListener(id image.NodeID) bool {
+	node, ok := s.meta.Image().Node(id)
 	return ok && slices.ContainsFunc(node.Listeners, func(l image.Listener) bool {
 		return l.Protocol == string(config.Kafka)
 	})
 }
 
-// handOver transfers all of this node's leaderships before shutdown. A failure costs one election, and is expected when
+// HandOver transfers all of this node's leaderships before shutdown. A failure costs one election, and is expected when
 // the other nodes are shutting down too.
-func (s *shards) handOver(ctx context.Context) {
+func (s *Set) HandOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, fitness.TransferTimeout)
 	defer cancel()
 	var moving sync.WaitGroup
 	var moved atomic.Bool
-	for id, store := range *s.open.Load() {
+	for id, store := range s.Stores() {
 		if _, leads := store.Leadership(); !leads || len(store.Log().Status().Voters) < 2 {
 			continue
 		}
 		moving.Go(func() {
 			var replicas []image.Replica
-			if shard, ok := s.b.meta.Image().Shard(id); ok {
+			if shard, ok := s.meta.Image().Shard(id); ok {
 				replicas = s.eligible(shard.Replicas)
 			}
-			if err := s.b.fitness.HandOver(ctx, store.Log(), replicas); err == nil {
+			if err := s.fitness.HandOver(ctx, store.Log(), replicas); err == nil {
 				moved.Store(true)
 			} else {
-				s.b.log.Info("failed to transfer shard leadership before shutdown", "shard", id, "err", err)
+				s.log.Info("failed to transfer shard leadership before shutdown", "shard", id, "err", err)
 			}
 		})
 	}
 	moving.Wait()
-	if status := s.b.meta.Status(); status.IsLeader && len(status.Voters) > 1 {
-		if err := s.b.fitness.HandOver(ctx, s.b.meta.Log(), s.b.fitness.QuorumReplicas()); err != nil {
-			s.b.log.Info("failed to transfer metadata quorum leadership before shutdown", "err", err)
+	if status := s.meta.Status(); status.IsLeader && len(status.Voters) > 1 {
+		if err := s.fitness.HandOver(ctx, s.meta.Log(), s.fitness.QuorumReplicas()); err != nil {
+			s.log.Info("failed to transfer metadata quorum leadership before shutdown", "err", err)
 		}
 	}
 	if moved.Load() {
 		// Keep serving briefly, so that clients are redirected to the new leaders. A client whose connection closed
 		// without a response would reconnect, and some clients treat a second closed connection as a rejection.
-		<-time.After(s.b.opts.DrainTimeout / redirectShare)
+		<-time.After(s.opts.DrainTimeout / redirectShare)
 	}
 }
 
@@ -182,45 +180,46 @@ const redirectShare = 10
 // electInterval is the interval between checks of whether the chosen replica can lead.
 const electInterval = 20 * time.Millisecond
 
-// QuorumLeader is the node that leads the metadata quorum.
-func (n node) QuorumLeader() image.NodeID { return n.b.meta.QuorumLeader() }
-
-// Elect transfers a shard's leadership to the replica that an operator chose. The replica first becomes the preferred
-// leader; otherwise it would transfer leadership back.
-func (n node) Elect(ctx context.Context, shard *image.Shard, to image.Replica) (int64, error) {
-	store, ok := n.Store(shard.ID)
-	if !ok {
-		return 0, rocketcore.ErrNotLeader
-	}
-	for range ticks.Every(ctx, electInterval) { // a leader periodically resets which followers are active
-		if _, ok := n.b.shards.couldLead(ctx, to, store); ok {
-			break
-		}
-	}
-	if ctx.Err() != nil {
-		return 0, errors.New("the replica is down, lagging or unfit to lead, its disk is full, or its node has no " +
-			"Kafka listener")
-	}
-	others := slices.DeleteFunc(shard.Nodes(), func(id image.NodeID) bool { return id == to.Node })
-	if _, err := n.Propose(ctx,
-		&controller.PlaceReplicas{Shard: shard.ID, Nodes: slices.Insert(others, 0, to.Node)}); err != nil {
-		return 0, err
-	}
-	err := store.Log().Transfer(ctx, raftlog.ReplicaID(to.ID))
-	leader, term := store.Log().Leader()
-	if leader != raftlog.ReplicaID(to.ID) {
-		return 0, fmt.Errorf("the replica became the preferred leader but has not taken over yet: %w",
-			cmp.Or(err, errors.New("another replica was elected")))
-	}
-	return int64(term), nil
-}
-
 // LeadsAny reports whether this node leads a shard.
-func (s *shards) LeadsAny() bool {
-	for _, store := range *s.open.Load() {
+func (s *Set) LeadsAny() bool {
+	for _, store := range s.Stores() {
 		if store.Log().IsLeader() {
 			return true
 		}
 	}
 	return false
+}
+
+// HasLeaderElsewhere reports whether one of this node's shards is led by a node that is not stopping too.
+func (s *Set) HasLeaderElsewhere(ctx context.Context) bool {
+	img := s.Image()
+	for id, store := range s.Stores() {
+		shard, ok := img.Shard(id)
+		if !ok {
+			continue
+		}
+		leader := route.LeaderOf(shard)
+		if leader == s.id() {
+			continue
+		}
+		report, err := s.fitness.ReportOf(ctx, leader, store.Log().UID())
+		if err == nil && report.Declines == "" {
+			return true
+		}
+	}
+	return false
+}
+
+// AwaitCandidate waits until a replica could take over the leadership of a shard from the local one.
+func (s *Set) AwaitCandidate(ctx context.Context, r image.Replica, store *rocketcore.Store) error {
+	for range ticks.Every(ctx, electInterval) { // a leader periodically resets which followers are active
+		if _, ok := s.couldLead(ctx, r, store); ok {
+			break
+		}
+	}
+	if ctx.Err() != nil {
+		return errors.New("the replica is down, lagging or unfit to lead, its disk is full, or its node has no " +
+			"Kafka listener")
+	}
+	return nil
 }

@@ -1,9 +1,8 @@
-package broker
+package shards
 
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -40,15 +39,15 @@ const maxNamedPartitions = 3
 const outageChecks = 3
 
 // watchOutage checks for unavailable partitions until ctx is done.
-func (s *shards) watchOutage(ctx context.Context) {
+func (s *Set) watchOutage(ctx context.Context) {
 	var unavailable health.Condition
 	for range ticks.Every(ctx, outageInterval) {
 		before, now := s.outage.Load(), s.findOutage()
 		switch raised, cleared := unavailable.Update(now.String(), outageChecks); {
-		case raised && !s.b.health.Stopping():
-			s.b.log.Error("shards are unavailable for writes", "why", now.String())
+		case raised && !s.health.Stopping():
+			s.log.Error("shards are unavailable for writes", "why", now.String())
 		case cleared:
-			s.b.log.Info("all shards are available for writes again")
+			s.log.Info("all shards are available for writes again")
 		}
 		s.outage.Store(now)
 		if (before == nil) != (now == nil) {
@@ -57,19 +56,30 @@ func (s *shards) watchOutage(ctx context.Context) {
 	}
 }
 
+// Outage describes the shards that were unavailable for writes at the last check, or returns "".
+func (s *Set) Outage() string { return s.outage.Load().String() }
+
+// UnavailablePartitions counts the partitions of those shards, and the ones among them with a local replica.
+func (s *Set) UnavailablePartitions() (all, local int) {
+	if o := s.outage.Load(); o != nil {
+		return o.count, o.held
+	}
+	return 0, 0
+}
+
 // findOutage returns nil if all shards are available.
-func (s *shards) findOutage() *outage {
-	img := s.b.meta.Image()
-	down := s.b.unreachableNodes(img)
+func (s *Set) findOutage() *outage {
+	img := s.meta.Image()
+	down := s.unreachableNodes(img)
 	o := &outage{shards: map[image.ShardID]bool{}}
 	for shard := range img.Shards() {
 		if s.acceptsWrites(shard, down) {
 			continue
 		}
 		o.shards[shard.ID], o.names = true, append(o.names, shard.Name)
-		if _, here := s.store(shard.ID); here {
+		if _, here := s.Store(shard.ID); here {
 			o.local = true
-		} else if own, kept := shard.KeptOn(s.b.id()); kept && s.b.dirs.Missing(shard.ID, own) != nil {
+		} else if own, kept := shard.KeptOn(s.id()); kept && s.dirs.Missing(shard.ID, own) != nil {
 			o.lost = true
 		}
 		for _, r := range shard.Replicas {
@@ -88,10 +98,10 @@ func (s *shards) findOutage() *outage {
 
 // unreachableNodes returns the nodes that do not respond. Normally these are the nodes that the quorum leader has
 // fenced; without a reachable quorum leader, this node uses its own connections.
-func (b *Broker) unreachableNodes(img *image.Image) (nodes []image.NodeID) {
-	alone := b.peers != nil && !b.meta.QuorumReachable()
+func (s *Set) unreachableNodes(img *image.Image) (nodes []image.NodeID) {
+	alone := s.peers != nil && !s.meta.QuorumReachable()
 	for n := range img.Nodes() {
-		if n.ID != b.id() && (n.Fenced || alone && b.peers.Mesh().ConnError(int32(n.ID)) != nil) {
+		if n.ID != s.id() && (n.Fenced || alone && s.peers.Mesh().ConnError(int32(n.ID)) != nil) {
 			nodes = append(nodes, n.ID)
 		}
 	}
@@ -101,19 +111,19 @@ func (b *Broker) unreachableNodes(img *image.Image) (nodes []image.NodeID) {
 // acceptsWrites reports whether a shard has a leader with a majority. A local replica that hears from a leader proves
 // that it has. A replica that does not may be partitioned, or not a member yet, while the others continue; the metadata
 // then decides, as for remote shards.
-func (s *shards) acceptsWrites(shard *image.Shard, down []image.NodeID) bool {
-	if _, witnessed := s.b.fitness.WitnessedLeader(shard.ID); witnessed {
+func (s *Set) acceptsWrites(shard *image.Shard, down []image.NodeID) bool {
+	if _, witnessed := s.fitness.WitnessedLeader(shard.ID); witnessed {
 		return true
 	}
-	if store, here := s.store(shard.ID); here {
-		own, member := shard.ReplicaOn(s.b.id())
+	if store, here := s.Store(shard.ID); here {
+		own, member := shard.ReplicaOn(s.id())
 		switch {
 		case !store.Log().NoMajority():
 			return true
-		case !s.b.meta.QuorumReachable() || member && !shard.Lags(own):
+		case !s.meta.QuorumReachable() || member && !shard.Lags(own):
 			return false
 		}
-	} else if own, kept := shard.KeptOn(s.b.id()); kept && s.b.dirs.Missing(shard.ID, own) != nil {
+	} else if own, kept := shard.KeptOn(s.id()); kept && s.dirs.Missing(shard.ID, own) != nil {
 		// A node can stop before it has reported its leadership of a new shard.
 		ledElsewhere := shard.Leader != own.Node && shard.Leader != image.NoNode
 		if !ledElsewhere {
@@ -123,10 +133,10 @@ func (s *shards) acceptsWrites(shard *image.Shard, down []image.NodeID) bool {
 	return fitness.HasMajority(shard, down)
 }
 
-func (o *outage) countPartitions(img *image.Image, s *shards) {
+func (o *outage) countPartitions(img *image.Image, s *Set) {
 	held := map[image.ShardID]bool{}
 	for shard := range o.shards {
-		_, held[shard] = s.store(shard)
+		_, held[shard] = s.Store(shard)
 	}
 	for t := range img.Topics() {
 		o.all += len(t.Queues)
@@ -173,11 +183,11 @@ func (o *outage) String() string {
 	return description + ": " + peers.DescribeUnreachable(o.down)
 }
 
-// stopBlocker returns the reason why no other node can safely be stopped, or "": this node is unfit, its replicas are
+// StopBlocker returns the reason why no other node can safely be stopped, or "": this node is unfit, its replicas are
 // lagging, or too few other replicas are left.
-func (s *shards) stopBlocker() string {
+func (s *Set) StopBlocker() string {
 	var reasons []string
-	if unfit := s.b.fitness.UnfitReason(); unfit != "" {
+	if unfit := s.fitness.UnfitReason(); unfit != "" {
 		reasons = append(reasons, unfit)
 	}
 	if o := s.outage.Load(); o != nil && o.local {
@@ -187,31 +197,8 @@ func (s *shards) stopBlocker() string {
 		return strings.Join(reasons, "; ")
 	}
 	lagging := s.catchingUp()
-	if full := s.b.dirs.FullDisks(); lagging != "" && full != "" {
+	if full := s.dirs.FullDisks(); lagging != "" && full != "" {
 		return full + "; " + lagging // a replica cannot catch up on a full disk
 	}
 	return lagging
-}
-
-// shutdownLevel returns the log level for a failed shutdown step that needs other nodes. Such a failure is expected
-// when the whole cluster shuts down.
-func (b *Broker) shutdownLevel() slog.Level {
-	if b.meta.QuorumReachable() {
-		return slog.LevelWarn
-	}
-	return slog.LevelInfo
-}
-
-// degradedReason describes what is unavailable although this node is running.
-func (b *Broker) degradedReason() string {
-	partitions := b.shards.outage.Load().String()
-	quorum := b.quorumProblem()
-	if partitions != "" && quorum != "" {
-		quorum = peers.LeaderlessQuorum // partitions already includes the remedy
-	}
-	reasons := []string{
-		b.fitness.UnfitReason(), b.dirs.Problem(), b.dirs.FullDisks(), partitions, quorum,
-		b.listeners.Limits().Problem(),
-	}
-	return strings.Join(slices.DeleteFunc(reasons, func(s string) bool { return s == "" }), "; ")
 }

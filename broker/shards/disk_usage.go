@@ -1,4 +1,4 @@
-package broker
+package shards
 
 import (
 	"cmp"
@@ -41,36 +41,36 @@ type topicUsage struct {
 }
 
 // reportUsage reports disk usage by topic. Unlike other topic metrics, it includes follower replicas.
-func (s *shards) reportUsage(show metrics.Show) {
-	disk := s.b.dirs.Fullest().Disk.Monitor.State()
+func (s *Set) reportUsage(show metrics.Show) {
+	disk := s.dirs.Fullest().Disk.Monitor.State()
 	if disk.Level == diskspace.Normal && disk.UsedPercent < disk.HighPercent-DiskAdvicePercent {
 		return
 	}
 	var data int64
-	for id, store := range *s.open.Load() {
-		if s.b.dirs.Of(id) == s.b.dirs.Fullest() {
+	for id, store := range s.Stores() {
+		if s.dirs.Of(id) == s.dirs.Fullest() {
 			data += store.Space().DiskBytes()
 		}
 	}
 	show(diskData, float64(data))
-	usage := s.usage(s.b.ctx)
-	for _, u := range usage[:min(len(usage), largestTopics, max(s.b.now().Monitoring.MetricsTopics, 0))] {
+	usage := s.usage(s.ctx)
+	for _, u := range usage[:min(len(usage), largestTopics, max(s.now().Monitoring.MetricsTopics, 0))] {
 		show(diskTopic, float64(u.bytes), u.topic, u.kind)
 	}
 }
 
 // usage lists the topics that have data on this node, largest first.
-func (s *shards) usage(ctx context.Context) (all []topicUsage) {
+func (s *Set) usage(ctx context.Context) (all []topicUsage) {
 	type sizes struct{ kept, delayed int64 }
 	topics := map[image.UUID]sizes{}
-	for _, store := range *s.open.Load() {
+	for _, store := range s.Stores() {
 		for _, u := range store.Space().Usage(ctx) {
 			sum := topics[image.UUID(u.Queue.Topic)]
 			topics[image.UUID(u.Queue.Topic)] = sizes{sum.kept + u.Kept, sum.delayed + u.Delayed}
 		}
 	}
-	img := s.b.meta.Image()
-	defaults := s.b.now().TopicDefaults()
+	img := s.meta.Image()
+	defaults := s.now().TopicDefaults()
 	for id, sum := range topics {
 		topic, ok := img.TopicByID(id)
 		if !ok {
@@ -93,9 +93,9 @@ func (s *shards) usage(ctx context.Context) (all []topicUsage) {
 
 // relieve runs one round of reclaiming in a disk's shards that need it; see logdirs.Disk.Relieve. Shards take turns,
 // because they share the reserve.
-func (s *shards) relieve(ctx context.Context, d *logdirs.Disk) (dropped int64, more bool) {
-	for id, store := range *s.open.Load() {
-		if s.b.dirs.Of(id).Disk != d || d.Monitor.State().Level == diskspace.Normal && !store.Log().FollowerStarved() {
+func (s *Set) relieve(ctx context.Context, d *logdirs.Disk) (dropped int64, more bool) {
+	for id, store := range s.Stores() {
+		if s.dirs.Of(id).Disk != d || d.Monitor.State().Level == diskspace.Normal && !store.Log().FollowerStarved() {
 			continue
 		}
 		again, err := store.Space().Relieve(ctx)

@@ -1,4 +1,4 @@
-package broker
+package shards
 
 import (
 	"context"
@@ -19,11 +19,11 @@ const reconfigureInterval = 500 * time.Millisecond
 // after the shard has settled, because a change with an unknown outcome can still take effect then.
 func (l *leadership) reconfigure(ctx context.Context) {
 	for ctx.Err() == nil {
-		img := l.b.meta.Image()
-		changed := l.b.meta.Changed(img.Version())
-		if shard, ok := img.Shard(l.id); ok && (shard.Moving() || !l.store.Log().HasMembers(members(shard))) {
+		img := l.meta.Image()
+		changed := l.meta.Changed(img.Version())
+		if shard, ok := img.Shard(l.shard); ok && (shard.Moving() || !l.store.Log().HasMembers(members(shard))) {
 			if err := l.reconfigureOnce(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, raftlog.ErrNotLeader) {
-				l.logReportFailure("shard membership change failed; retrying", l.id, err)
+				l.logReportFailure("shard membership change failed; retrying", l.shard, err)
 			}
 			changed = nil
 		}
@@ -48,10 +48,10 @@ func members(shard *image.Shard) []raftlog.Member {
 func (l *leadership) reconfigureOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout+fitness.TransferTimeout)
 	defer cancel()
-	if err := l.b.meta.Barrier(ctx); err != nil {
+	if err := l.meta.Barrier(ctx); err != nil {
 		return err
 	}
-	shard, _ := l.b.meta.Image().Shard(l.id) // shards are never deleted
+	shard, _ := l.meta.Image().Shard(l.shard) // shards are never deleted
 	if err := l.store.Barrier(ctx); err != nil {
 		return err
 	}
@@ -62,8 +62,8 @@ func (l *leadership) reconfigureOnce(ctx context.Context) error {
 	if err != nil || !inEffect || !shard.Moving() {
 		return err
 	}
-	l.b.log.Info("shard membership change complete", "shard", shard.Name, "nodes", shard.Nodes())
-	_, err = l.b.meta.Propose(ctx, &controller.SettleReplicas{Shard: shard.ID, Version: shard.Version})
+	l.log.Info("shard membership change complete", "shard", shard.Name, "nodes", shard.Nodes())
+	_, err = l.meta.Propose(ctx, &controller.SettleReplicas{Shard: shard.ID, Version: shard.Version})
 	return err
 }
 
@@ -72,8 +72,8 @@ func (l *leadership) reconfigureOnce(ctx context.Context) error {
 func (l *leadership) reissue(ctx context.Context, shard *image.Shard, id uint64) error {
 	for _, r := range shard.Replicas {
 		if r.ID == id {
-			l.b.log.Info("replica has left its shard; recreating it with a new id", "shard", shard.Name, "node", r.Node)
-			_, err := l.b.meta.Propose(ctx, &controller.RenewReplica{Shard: shard.ID, Node: r.Node, Replica: id})
+			l.log.Info("replica has left its shard; recreating it with a new id", "shard", shard.Name, "node", r.Node)
+			_, err := l.meta.Propose(ctx, &controller.RenewReplica{Shard: shard.ID, Node: r.Node, Replica: id})
 			return err
 		}
 	}
@@ -83,19 +83,19 @@ func (l *leadership) reissue(ctx context.Context, shard *image.Shard, id uint64)
 // removalLeaderTimeout is how long the removal of a node waits for its shards to elect other leaders.
 const removalLeaderTimeout = 5 * time.Second
 
-// checkRemovable rejects the removal of a node while a shard with a replica on it has no leader. Only that replica
+// CheckRemovable rejects the removal of a node while a shard with a replica on it has no leader. Only that replica
 // could restore the majority, it may hold records that no other replica has, and a removed node cannot bring it back.
-func (s *shards) checkRemovable(ctx context.Context, id image.NodeID) error {
+func (s *Set) CheckRemovable(ctx context.Context, id image.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, removalLeaderTimeout)
 	defer cancel()
-	img := s.b.meta.Image()
-	away := s.b.unreachableNodes(img)
+	img := s.meta.Image()
+	away := s.unreachableNodes(img)
 	for shard := range img.Shards() {
 		if _, kept := shard.KeptOn(id); !kept {
 			continue
 		}
 		leads := false
-		if store, here := s.store(shard.ID); here {
+		if store, here := s.Store(shard.ID); here {
 			leads = awaitLeader(ctx, store) == nil
 		} else {
 			leads = s.acceptsWrites(shard, away)

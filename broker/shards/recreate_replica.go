@@ -1,4 +1,4 @@
-package broker
+package shards
 
 import (
 	"context"
@@ -30,8 +30,8 @@ type loss struct {
 var errForked = errors.New("the replica's log has diverged from the leader's")
 
 // canRecreate reports whether recreating the replica from the other replicas could resolve err.
-func (s *shards) canRecreate(err error) bool {
-	return s.b.peers != nil && (errors.Is(err, raftlog.ErrUnclean) || errors.Is(err, raftlog.ErrSnapshotTooLarge))
+func (s *Set) canRecreate(err error) bool {
+	return s.peers != nil && (errors.Is(err, raftlog.ErrUnclean) || errors.Is(err, raftlog.ErrSnapshotTooLarge))
 }
 
 // forkInterval is the interval between checks for replicas that have diverged from their leaders.
@@ -39,15 +39,15 @@ const forkInterval = 500 * time.Millisecond
 
 // discardDiverged discards replicas whose log has diverged from that of a serving leader, until ctx is done. That
 // leader has a majority, so waiting cannot bring back the entries that only this replica has.
-func (s *shards) discardDiverged(ctx context.Context) {
+func (s *Set) discardDiverged(ctx context.Context) {
 	for range ticks.Every(ctx, forkInterval) {
-		for id, store := range *s.open.Load() {
+		for id, store := range s.Stores() {
 			fork := store.Log().Fork()
-			shard, ok := s.b.meta.Image().Shard(id)
-			if fork == nil || !ok || shard.Leader == s.b.id() || shard.Term < int64(fork.Term) {
+			shard, ok := s.meta.Image().Shard(id)
+			if fork == nil || !ok || shard.Leader == s.id() || shard.Term < int64(fork.Term) {
 				continue
 			}
-			s.b.log.Error("discarding diverged entries because the other replicas continued without them. If they "+
+			s.log.Error("discarding diverged entries because the other replicas continued without them. If they "+
 				"were restored from a backup, the backup still has them", "shard", shard.Name, "entries",
 				fork.Entries(), "why", fork.String())
 			s.discard(shard, store, fmt.Errorf("%w: %v", errForked, fork))
@@ -57,22 +57,22 @@ func (s *shards) discardDiverged(ctx context.Context) {
 
 // watch waits until a shard's replica stops by itself or has to be reopened. If it can be neither repaired nor
 // recreated, the node fails.
-func (s *shards) watch(ctx context.Context, shard *image.Shard, store *rocketcore.Store) {
+func (s *Set) watch(ctx context.Context, shard *image.Shard, store *rocketcore.Store) {
 	select {
 	case <-ctx.Done():
 		return
 	case <-store.Log().ReplacementReady():
-		if open, _ := s.store(shard.ID); open == store {
+		if open, _ := s.Store(shard.ID); open == store {
 			s.reopen(ctx, shard, store)
 		}
 		return
 	case <-store.Log().Stopped():
 	}
 	reason := store.Log().Failed()
-	if open, _ := s.store(shard.ID); reason == nil || ctx.Err() != nil || open != store {
+	if open, _ := s.Store(shard.ID); reason == nil || ctx.Err() != nil || open != store {
 		return // closed deliberately
 	}
-	if s.b.dirs.FailsWith(s.b.dirs.Of(shard.ID), reason) {
+	if s.dirs.FailsWith(s.dirs.Of(shard.ID), reason) {
 		s.closeOffline()
 		return
 	}
@@ -80,17 +80,17 @@ func (s *shards) watch(ctx context.Context, shard *image.Shard, store *rocketcor
 		s.reopen(ctx, shard, store)
 		return
 	}
-	if _, kept := shard.KeptOn(s.b.id()); !kept || !s.canRecreate(reason) {
-		s.b.fail(fmt.Errorf("shard %s stopped: %w", shard.Name, s.b.integrity.Advise(reason)))
+	if _, kept := shard.KeptOn(s.id()); !kept || !s.canRecreate(reason) {
+		s.fail(fmt.Errorf("shard %s stopped: %w", shard.Name, s.integrity.Advise(reason)))
 		return
 	}
 	s.discard(shard, store, reason)
 }
 
 // discard closes a replica that cannot continue, and makes follow recreate it.
-func (s *shards) discard(shard *image.Shard, store *rocketcore.Store, reason error) {
+func (s *Set) discard(shard *image.Shard, store *rocketcore.Store, reason error) {
 	replica := uint64(store.Log().Status().Replica)
-	s.b.peers.Detach(raftlog.UID(shard.UID))
+	s.peers.Detach(raftlog.UID(shard.UID))
 	s.remove(shard.ID)
 	_ = store.Close() // the cause is already known
 	s.mu.Lock()
@@ -100,7 +100,7 @@ func (s *shards) discard(shard *image.Shard, store *rocketcore.Store, reason err
 }
 
 // lost returns the reason why a replica must be recreated, or nil.
-func (s *shards) lost(id image.ShardID, replica image.Replica) error {
+func (s *Set) lost(id image.ShardID, replica image.Replica) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l, ok := s.losses[id]; ok && l.replica == replica.ID {
@@ -113,24 +113,24 @@ func (s *shards) lost(id image.ShardID, replica image.Replica) error {
 const recreateTimeout = 10 * time.Second
 
 // recreate replaces a replica with a new one that copies its data from the others.
-func (s *shards) recreate(shard *image.Shard, replica image.Replica, reason error) error {
-	ctx, cancel := context.WithTimeout(s.b.ctx, recreateTimeout)
+func (s *Set) recreate(shard *image.Shard, replica image.Replica, reason error) error {
+	ctx, cancel := context.WithTimeout(s.ctx, recreateTimeout)
 	defer cancel()
-	if _, err := s.b.meta.Propose(ctx,
-		&controller.RenewReplica{Shard: shard.ID, Node: s.b.id(), Replica: replica.ID}); err != nil {
+	if _, err := s.meta.Propose(ctx,
+		&controller.RenewReplica{Shard: shard.ID, Node: s.id(), Replica: replica.ID}); err != nil {
 		return fmt.Errorf("%w (and the replica cannot be recreated: %w)", reason, err)
 	}
-	renewed, ok := s.b.meta.Image().Shard(shard.ID)
+	renewed, ok := s.meta.Image().Shard(shard.ID)
 	if !ok {
 		return reason
 	}
-	next, kept := renewed.KeptOn(s.b.id())
+	next, kept := renewed.KeptOn(s.id())
 	if kept && next.ID == replica.ID {
 		return reason
 	}
 	s.renewed.Add(1)
-	s.b.log.Warn("recreating replica from the other replicas", "shard", shard.Name, "why", reason)
-	if err := s.b.opts.FS.RemoveAll(s.dir(shard.ID)); err != nil || !kept {
+	s.log.Warn("recreating replica from the other replicas", "shard", shard.Name, "why", reason)
+	if err := s.opts.FS.RemoveAll(s.Dir(shard.ID)); err != nil || !kept {
 		// !kept: the replica was being removed anyway
 		return err
 	}

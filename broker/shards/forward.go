@@ -1,4 +1,4 @@
-package broker
+package shards
 
 import (
 	"context"
@@ -25,19 +25,19 @@ const (
 )
 
 // forward returns the function with which a local replica forwards commands to its shard's leader.
-func (s *shards) forward(id image.ShardID) rocketcore.Forward {
+func (s *Set) forward(id image.ShardID) rocketcore.Forward {
 	return func(ctx context.Context, kind, version uint8, body []byte) error {
-		store, ok := s.store(id)
+		store, ok := s.Store(id)
 		if !ok {
 			return rocketcore.ErrClosed
 		}
 		replica, _ := store.Log().Leader()
 		leader := s.nodeOf(id, replica)
-		if leader == image.NoNode || leader == image.NodeID(s.b.opts.NodeID) {
+		if leader == image.NoNode || leader == image.NodeID(s.opts.NodeID) {
 			return rocketcore.ErrNotLeader // leadership is changing
 		}
 		request := append(binary.LittleEndian.AppendUint32(nil, uint32(id)), kind, version)
-		response, err := s.b.peers.Mesh().Call(ctx, int32(leader), peers.ServiceShard, false, append(request, body...))
+		response, err := s.peers.Mesh().Call(ctx, int32(leader), peers.ServiceShard, false, append(request, body...))
 		switch {
 		case errors.Is(err, peer.ErrUnreachable), errors.Is(err, peer.ErrBusy):
 			return fmt.Errorf("%w: %w", rocketcore.ErrNotLeader, err)
@@ -57,11 +57,11 @@ func (s *shards) forward(id image.ShardID) rocketcore.Forward {
 }
 
 // handleForward stores a command forwarded by another node's replica.
-func (s *shards) handleForward(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
+func (s *Set) handleForward(ctx context.Context, _ peer.Identity, body []byte) ([]byte, error) {
 	if len(body) < forwardHead {
 		return nil, errors.New("forwarded command is truncated")
 	}
-	store, ok := s.store(image.ShardID(binary.LittleEndian.Uint32(body)))
+	store, ok := s.Store(image.ShardID(binary.LittleEndian.Uint32(body)))
 	if !ok {
 		return []byte{forwardNotLeader}, nil
 	}

@@ -1,4 +1,4 @@
-package broker
+package shards
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/kraft/image"
+	"github.com/duolog/duolog/mirror"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -20,7 +21,7 @@ import (
 // Only a shard's leader can do this. Followers track the progress, so that the next leader knows the remaining work.
 // The cost of a metadata change is proportional to the number of created, changed and deleted topics.
 type assigner struct {
-	shards *shards
+	shards *Set
 
 	work  sync.Mutex              // held during reconcile
 	noted *image.Image            // guarded by work; the last image merged into tasks
@@ -31,7 +32,7 @@ type assigner struct {
 	moved   notify.Broadcast // signals that version increased
 }
 
-func newAssigner(s *shards) *assigner {
+func newAssigner(s *Set) *assigner {
 	return &assigner{shards: s, noted: new(image.Image), tasks: map[image.ShardID]*task{}}
 }
 
@@ -82,7 +83,7 @@ func (a *assigner) lags(img *image.Image, id image.ShardID) bool {
 	if !ok {
 		return false
 	}
-	replica, ours := shard.ReplicaOn(a.shards.b.id())
+	replica, ours := shard.ReplicaOn(a.shards.id())
 	return ours && shard.Lags(replica)
 }
 
@@ -111,7 +112,7 @@ func (a *assigner) addChanges(img *image.Image) {
 		}
 	}
 	a.noted = img
-	open := *a.shards.open.Load()
+	open := a.shards.Stores()
 	maps.DeleteFunc(a.tasks, func(id image.ShardID, t *task) bool { return open[id] != t.store })
 	for id, store := range open {
 		if a.tasks[id] == nil {
@@ -215,7 +216,7 @@ func (a *assigner) apply(ctx context.Context, t *task, id image.ShardID) error {
 // than its predecessor, which may have accepted records for a topic that the new leader does not know yet. Nothing is
 // deleted while the metadata quorum is unreachable.
 func (a *assigner) confirm(ctx context.Context, t *task, id image.ShardID) bool {
-	meta := a.shards.b.meta
+	meta := a.shards.meta
 	if meta.Barrier(ctx) != nil {
 		return false
 	}
@@ -253,4 +254,27 @@ func (a *assigner) awaitVersion(ctx context.Context, version uint64) error {
 			return fmt.Errorf("waiting for the queues to open: %w", ctx.Err())
 		}
 	}
+}
+
+// openQueues opens queues in a shard. Those of mirrored topics are read-only from the start, so that no client writes
+// to them before their copier does.
+func (a *assigner) openQueues(ctx context.Context, store *rocketcore.Store, queues []message.Queue) error {
+	img := a.shards.meta.Image()
+	var mirrored []message.Queue
+	for _, q := range queues {
+		if topic, ok := img.TopicByID(image.UUID(q.Topic)); ok {
+			if m, ok := img.MirrorOf(topic); ok && m.ReadOnly() && m.Partition(q.Number) != nil {
+				mirrored = append(mirrored, q)
+			}
+		}
+	}
+	if _, err := store.Mirrors().Begin(ctx, mirror.Generation, mirrored); err != nil {
+		return err
+	}
+	return store.Queues().Open(ctx, queues)
+}
+
+// AwaitQueues waits until the queues of an image version, or of a newer one, are open.
+func (s *Set) AwaitQueues(ctx context.Context, version uint64) error {
+	return s.assign.awaitVersion(ctx, version)
 }

@@ -1,4 +1,4 @@
-package broker
+package shards
 
 import (
 	"context"
@@ -28,8 +28,8 @@ const (
 func (l *leadership) reportInSync(ctx context.Context) {
 	var f *followers
 	for range ticks.Every(ctx, inSyncInterval) {
-		shard, ok := l.b.meta.Image().Shard(l.id)
-		if !ok || len(shard.Replicas) < 2 || shard.Leader != l.b.id() || shard.Term != int64(l.term) {
+		shard, ok := l.meta.Image().Shard(l.shard)
+		if !ok || len(shard.Replicas) < 2 || shard.Leader != l.id() || shard.Term != int64(l.term) {
 			f = nil // the leader must be reported first
 			continue
 		}
@@ -41,7 +41,7 @@ func (l *leadership) reportInSync(ctx context.Context) {
 			continue
 		}
 		if err := l.reportBehind(ctx, shard, behind); err != nil && ctx.Err() == nil {
-			l.logReportFailure("failed to report in-sync replicas", l.id, err)
+			l.logReportFailure("failed to report in-sync replicas", l.shard, err)
 		}
 	}
 }
@@ -49,17 +49,17 @@ func (l *leadership) reportInSync(ctx context.Context) {
 func (l *leadership) reportBehind(ctx context.Context, shard *image.Shard, behind []uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	return l.b.meta.ReportInSync(ctx, shard.ID, shard.Term, behind)
+	return l.meta.ReportInSync(ctx, shard.ID, shard.Term, behind)
 }
 
 // catchingUp describes the shards whose local replica is out of sync, or returns "" if there are none. Until they catch
 // up, no other node with a replica of them may be stopped.
-func (s *shards) catchingUp() string {
+func (s *Set) catchingUp() string {
 	var names []string
 	unconfirmed := s.unconfirmed()
-	for shard := range s.b.meta.Image().Shards() {
-		replica, ours := shard.ReplicaOn(s.b.id())
-		switch store, open := s.store(shard.ID); {
+	for shard := range s.meta.Image().Shards() {
+		replica, ours := shard.ReplicaOn(s.id())
+		switch store, open := s.Store(shard.ID); {
 		case !ours:
 		case open && store.Log().Fork() != nil:
 			names = append(names, shard.Name+" (log diverged from the leader's)")
@@ -78,16 +78,16 @@ const confirmTimeout = 750 * time.Millisecond
 
 // unconfirmed returns the shards whose local replica cannot prove that it is up to date. Without the quorum, the
 // in-sync sets in the image are frozen, so the replicas ask their leaders.
-func (s *shards) unconfirmed() map[image.ShardID]bool {
-	if s.b.meta.QuorumReachable() {
+func (s *Set) unconfirmed() map[image.ShardID]bool {
+	if s.meta.QuorumReachable() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.b.ctx, confirmTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, confirmTimeout)
 	defer cancel()
 	failed := map[image.ShardID]bool{}
 	var mu sync.Mutex
 	var barriers sync.WaitGroup
-	for id, store := range *s.open.Load() {
+	for id, store := range s.Stores() {
 		barriers.Go(func() {
 			err := awaitLeader(ctx, store)
 			mu.Lock()

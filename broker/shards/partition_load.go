@@ -1,4 +1,4 @@
-package broker
+package shards
 
 import (
 	"cmp"
@@ -27,7 +27,6 @@ type loadSample struct {
 	rates   map[message.Queue]int64 // in the window that ended at this sample
 }
 
-// measure returns the load of each shard that this node leads. window is the shortest time over which a rate is taken.
 func (m *loadMeter) measure(
 	open map[image.ShardID]*rocketcore.Store, window time.Duration,
 ) map[image.ShardID]kraft.ShardLoad {
@@ -79,4 +78,9 @@ func sampleLoad(store *rocketcore.Store, last *loadSample, window time.Duration)
 		load.Heaviest, all = append(load.Heaviest, all[:n]...), all[n:]
 	}
 	return last, load
+}
+
+// Loads returns the load of each shard that this node leads. window is the shortest time over which a rate is taken.
+func (s *Set) Loads(window time.Duration) map[image.ShardID]kraft.ShardLoad {
+	return s.load.measure(s.Stores(), window)
 }

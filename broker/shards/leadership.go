@@ -1,4 +1,4 @@
-package broker
+package shards
 
 import (
 	"context"
@@ -15,19 +15,19 @@ import (
 
 // leadership is this node's leadership of a shard in one term.
 type leadership struct {
-	*shards
-	id    image.ShardID
+	*Set
+	shard image.ShardID
 	store *rocketcore.Store
 	dir   *logdirs.Dir
 	term  uint64
 }
 
-// lead is the broker's own task as the leader of a shard.
-func (s *shards) lead(ctx context.Context, term leader.Term) {
+// lead is the Set's own task as the leader of a shard.
+func (s *Set) lead(ctx context.Context, term leader.Term) {
 	s.again.Notify() // the previous leader may have left queues to open or delete
-	l := &leadership{s, term.Shard, term.Store, s.b.dirs.Of(term.Shard), term.Number}
-	tasks := append(s.b.remote.LeaderTasks(l.id, l.store), l.report)
-	if s.b.peers != nil {
+	l := &leadership{s, term.Shard, term.Store, s.dirs.Of(term.Shard), term.Number}
+	tasks := append(s.tiering.LeaderTasks(l.shard, l.store), l.report)
+	if s.peers != nil {
 		tasks = append(tasks, l.reconfigure, l.reportInSync, l.transfer)
 	}
 	var running sync.WaitGroup
@@ -47,10 +47,10 @@ const (
 // report reports this node as the shard's leader whenever the image shows otherwise.
 func (l *leadership) report(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := l.b.meta.Changed(l.b.meta.Image().Version())
+		changed := l.meta.Changed(l.meta.Image().Version())
 		var again <-chan time.Time
 		if err := l.reportOnce(ctx); err != nil && ctx.Err() == nil {
-			l.logReportFailure("failed to report shard leader", l.id, err)
+			l.logReportFailure("failed to report shard leader", l.shard, err)
 			again = time.After(reportRetry)
 		}
 		select {
@@ -62,28 +62,28 @@ func (l *leadership) report(ctx context.Context) {
 }
 
 func (l *leadership) reportOnce(ctx context.Context) error {
-	known, ok := l.b.meta.Image().Shard(l.id)
-	if !ok || known.Leader == l.b.id() && known.Term == int64(l.term) {
+	known, ok := l.meta.Image().Shard(l.shard)
+	if !ok || known.Leader == l.id() && known.Term == int64(l.term) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	return l.b.meta.ReportLeader(ctx, l.id, l.b.id(), int64(l.term))
+	return l.meta.ReportLeader(ctx, l.shard, l.id(), int64(l.term))
 }
 
 // reportAll reports the shards that this node leads at startup. It waits while the quorum is unreachable.
-func (s *shards) reportAll(ctx context.Context) error {
-	for id, store := range *s.open.Load() {
+func (s *Set) reportAll(ctx context.Context) error {
+	for id, store := range s.Stores() {
 		for store.Log().Serving() {
 			term, _ := store.Leadership()
-			err := (&leadership{s, id, store, s.b.dirs.Of(id), term}).reportOnce(ctx)
+			err := (&leadership{s, id, store, s.dirs.Of(id), term}).reportOnce(ctx)
 			if err == nil {
 				break
 			}
 			if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
 				return err
 			}
-			s.b.log.Warn("failed to report shard leader; startup is waiting for the metadata quorum", "shard", id,
+			s.log.Warn("failed to report shard leader; startup is waiting for the metadata quorum", "shard", id,
 				"err", err)
 		}
 	}
@@ -91,11 +91,11 @@ func (s *shards) reportAll(ctx context.Context) error {
 }
 
 // logReportFailure logs a failed report. While the quorum is unreachable it logs at debug level, because every report
-// fails and watchQuorum has logged the cause.
-func (s *shards) logReportFailure(msg string, id image.ShardID, err error) {
+// fails and peers.Network.WatchQuorum has logged the cause.
+func (s *Set) logReportFailure(msg string, id image.ShardID, err error) {
 	level := slog.LevelWarn
-	if !s.b.meta.QuorumReachable() {
+	if !s.meta.QuorumReachable() {
 		level = slog.LevelDebug
 	}
-	s.b.log.Log(s.b.ctx, level, msg, "shard", id, "err", err)
+	s.log.Log(s.ctx, level, msg, "shard", id, "err", err)
 }

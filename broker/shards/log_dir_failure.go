@@ -1,4 +1,4 @@
-package broker
+package shards
 
 import (
 	"context"
@@ -15,12 +15,12 @@ import (
 )
 
 // watchDir probes a directory until it is offline, and then closes its replicas.
-func (s *shards) watchDir(ctx context.Context, d *logdirs.Dir) {
+func (s *Set) watchDir(ctx context.Context, d *logdirs.Dir) {
 	for range ticks.Every(ctx, logdirs.ProbeInterval) {
 		if d.Offline() {
 			s.closeOffline()
-		} else if err := s.b.dirs.Probe(d); err != nil {
-			s.b.dirs.SetOffline(d, err)
+		} else if err := s.dirs.Probe(d); err != nil {
+			s.dirs.SetOffline(d, err)
 			s.closeOffline()
 		}
 	}
@@ -28,28 +28,28 @@ func (s *shards) watchDir(ctx context.Context, d *logdirs.Dir) {
 
 // failShard handles an error that a replica cannot recover from. It costs the replica's directory if that disk has
 // failed, and otherwise the node.
-func (s *shards) failShard(id image.ShardID, err error) {
-	if s.b.dirs.FailsWith(s.b.dirs.Of(id), err) {
+func (s *Set) failShard(id image.ShardID, err error) {
+	if s.dirs.FailsWith(s.dirs.Of(id), err) {
 		s.closeOffline()
 	} else {
-		s.b.fail(err)
+		s.fail(err)
 	}
 }
 
 // closeOffline closes the replicas in offline directories, and makes follow rebuild them.
-func (s *shards) closeOffline() {
+func (s *Set) closeOffline() {
 	s.closing.Lock()
 	defer s.closing.Unlock()
-	for id, store := range *s.open.Load() {
-		if !s.b.dirs.Of(id).Offline() {
+	for id, store := range s.Stores() {
+		if !s.dirs.Of(id).Offline() {
 			continue
 		}
-		if s.b.peers != nil {
-			s.b.peers.Detach(store.Log().UID())
+		if s.peers != nil {
+			s.peers.Detach(store.Log().UID())
 		}
 		s.remove(id)
 		s.again.Notify()
-		s.b.run(func(context.Context) { _ = store.Close() }) // may block on the disk, whose failure is known
+		s.run(func(context.Context) { _ = store.Close() }) // may block on the disk, whose failure is known
 	}
 }
 
@@ -67,15 +67,15 @@ var errNoRoom = errors.New("no log directory has enough free space; add a disk, 
 
 // rebuildInBackground gives a lost replica a new id as soon as that is safe, after which follow creates it. The node
 // serves its other shards meanwhile.
-func (s *shards) rebuildInBackground(shard *image.Shard, replica image.Replica, cause error) {
+func (s *Set) rebuildInBackground(shard *image.Shard, replica image.Replica, cause error) {
 	s.setRepairing(shard.ID, true)
-	s.b.run(func(ctx context.Context) {
+	s.run(func(ctx context.Context) {
 		defer s.setRepairing(shard.ID, false)
-		s.b.integrity.Forget(s.dir(shard.ID))
+		s.integrity.Forget(s.Dir(shard.ID))
 		var blocked health.Condition
 		skip := 0
 		for range ticks.Every(ctx, rebuildInterval) {
-			now, exists := s.b.meta.Image().Shard(shard.ID)
+			now, exists := s.meta.Image().Shard(shard.ID)
 			if !exists || !s.keeps(shard.ID, replica.ID) {
 				return
 			}
@@ -86,7 +86,7 @@ func (s *shards) rebuildInBackground(shard *image.Shard, replica image.Replica, 
 			err := s.renew(ctx, now, replica)
 			if err == nil {
 				s.renewed.Add(1)
-				s.b.log.Warn("recreating replica from the other replicas", "shard", shard.Name, "why", cause)
+				s.log.Warn("recreating replica from the other replicas", "shard", shard.Name, "why", cause)
 				return
 			}
 			after := blockedAttempts
@@ -94,24 +94,24 @@ func (s *shards) rebuildInBackground(shard *image.Shard, replica image.Replica, 
 				skip, after = spaceRetryAttempts, 1
 			}
 			if raised, _ := blocked.Update(err.Error(), after); raised && ctx.Err() == nil {
-				s.b.log.Error("lost replica cannot be recreated", "shard", shard.Name, "why", cause, "err", err)
+				s.log.Error("lost replica cannot be recreated", "shard", shard.Name, "why", cause, "err", err)
 			}
 		}
 	})
 }
 
 // renew reserves space for a replica's successor, and assigns it an id.
-func (s *shards) renew(ctx context.Context, shard *image.Shard, replica image.Replica) error {
+func (s *Set) renew(ctx context.Context, shard *image.Shard, replica image.Replica) error {
 	switch {
 	case len(shard.Replicas)+len(shard.Retiring) == 1:
 		return errors.New("the shard has no other replica, and is offline; bring its disk back and restart the node, " +
 			"or restore a backup")
-	case shard.Leader == s.b.id() || shard.Leader == image.NoNode:
+	case shard.Leader == s.id() || shard.Leader == image.NoNode:
 		return errors.New("the shard has no leader on another node")
 	}
 	ctx, cancel := context.WithTimeout(ctx, recreateTimeout)
 	defer cancel()
-	report, err := s.b.meta.Placement(ctx, false)
+	report, err := s.meta.Placement(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -119,15 +119,15 @@ func (s *shards) renew(ctx context.Context, shard *image.Shard, replica image.Re
 	if i >= 0 && !s.reserve(shard.ID, report.Shards[i].Bytes) {
 		return errNoRoom
 	}
-	_, err = s.b.meta.Propose(ctx, &controller.RenewReplica{Shard: shard.ID, Node: s.b.id(), Replica: replica.ID})
+	_, err = s.meta.Propose(ctx, &controller.RenewReplica{Shard: shard.ID, Node: s.id(), Replica: replica.ID})
 	return err
 }
 
 // reserve chooses a directory with room for a lost replica, next to the replicas that are still being copied.
-func (s *shards) reserve(id image.ShardID, bytes int64) bool {
-	img := s.b.meta.Image()
-	return s.b.dirs.Reserve(id, bytes, func(other image.ShardID, reserved int64) int64 {
-		store, open := s.store(other)
+func (s *Set) reserve(id image.ShardID, bytes int64) bool {
+	img := s.meta.Image()
+	return s.dirs.Reserve(id, bytes, func(other image.ShardID, reserved int64) int64 {
+		store, open := s.Store(other)
 		if !open {
 			return reserved
 		}

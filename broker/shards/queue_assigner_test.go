@@ -1,4 +1,4 @@
-package broker
+package shards
 
 import (
 	"encoding/binary"
@@ -20,7 +20,7 @@ func TestNewTopicCostIsConstant(t *testing.T) {
 		return topic
 	}
 	const many, some = 10_000, 100
-	none := &shards{}
+	none := &Set{}
 	none.open.Store(&map[image.ShardID]*rocketcore.Store{})
 	a := newAssigner(none)
 	add := func(from, to int) {

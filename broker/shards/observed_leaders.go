@@ -1,4 +1,4 @@
-package broker
+package shards
 
 import (
 	"cmp"
@@ -26,8 +26,8 @@ type observedImage struct {
 // rotation.
 const observeInterval = 500 * time.Millisecond
 
-// watchLeaders wakes observe whenever a local replica sees a new leader, until ctx is done or the replica stops.
-func (s *shards) watchLeaders(ctx context.Context, log *raftlog.Log) {
+// notifyLeaderChanges wakes observe whenever a local replica sees a new leader, until ctx is done or the replica stops.
+func (s *Set) notifyLeaderChanges(ctx context.Context, log *raftlog.Log) {
 	for {
 		changed := log.LeaderChanged()
 		s.leaderChanged.Notify()
@@ -42,25 +42,25 @@ func (s *shards) watchLeaders(ctx context.Context, log *raftlog.Log) {
 }
 
 // observe keeps the fronts' image up to date until ctx is done.
-func (s *shards) observe(ctx context.Context) {
+func (s *Set) observe(ctx context.Context) {
 	ticker := time.NewTicker(observeInterval)
 	defer ticker.Stop()
 	for {
-		img := s.b.meta.Image()
+		img := s.meta.Image()
 		s.observeOnce(img)
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.b.meta.Changed(img.Version()):
+		case <-s.meta.Changed(img.Version()):
 		case <-s.leaderChanged:
 		case <-ticker.C:
 		}
 	}
 }
 
-func (s *shards) observeOnce(img *image.Image) {
+func (s *Set) observeOnce(img *image.Image) {
 	changed := s.overrides(img)
-	hidden := s.b.fitness.Hidden()
+	hidden := s.fitness.Hidden()
 	if now := s.observed.Load(); now != nil && now.of == img && now.hidden == hidden &&
 		slices.EqualFunc(now.changed, changed, sameLeadership) {
 		return
@@ -69,7 +69,7 @@ func (s *shards) observeOnce(img *image.Image) {
 	for _, shard := range changed {
 		records = append(records, shard)
 	}
-	if self, registered := img.Node(s.b.id()); registered && hidden {
+	if self, registered := img.Node(s.id()); registered && hidden {
 		fenced := *self
 		fenced.Fenced = true
 		records = append(records, &fenced)
@@ -89,15 +89,15 @@ func sameLeadership(a, b *image.Shard) bool {
 }
 
 // overrides returns the shards for which this node has better leader information than the image.
-func (s *shards) overrides(img *image.Image) (changed []*image.Shard) {
+func (s *Set) overrides(img *image.Image) (changed []*image.Shard) {
 	lost := s.outage.Load()
 	for shard := range img.Shards() {
 		var next *image.Shard
-		store, here := s.store(shard.ID)
+		store, here := s.Store(shard.ID)
 		if here {
 			next = s.newerLeader(shard, store)
 		}
-		leader, witnessed := s.b.fitness.WitnessedLeader(shard.ID)
+		leader, witnessed := s.fitness.WitnessedLeader(shard.ID)
 		_, knownReplica := shard.KeptOn(leader.Node)
 		switch {
 		case witnessed && knownReplica && leader.Term >= cmp.Or(next, shard).Term:
@@ -105,10 +105,10 @@ func (s *shards) overrides(img *image.Image) (changed []*image.Shard) {
 			corrected.Leader, corrected.Term = leader.Node, leader.Term
 			next = &corrected
 		case next != nil:
-		case here && store.Log().NoMajority() && !s.b.meta.QuorumReachable():
+		case here && store.Log().NoMajority() && !s.meta.QuorumReachable():
 			next = s.rotateLeader(img, shard, store.Log().Leaderless())
-		case lost != nil && lost.shards[shard.ID] && s.b.meta.QuorumReachable():
-			next = survivor(shard, s.b.unreachableNodes(img))
+		case lost != nil && lost.shards[shard.ID] && s.meta.QuorumReachable():
+			next = survivor(shard, s.unreachableNodes(img))
 		}
 		if next != nil && !sameLeadership(next, shard) {
 			changed = append(changed, next)
@@ -118,13 +118,13 @@ func (s *shards) overrides(img *image.Image) (changed []*image.Shard) {
 }
 
 // newerLeader returns the shard with the leader of a newer term than the image's, or nil if there is none.
-func (s *shards) newerLeader(known *image.Shard, store *rocketcore.Store) *image.Shard {
+func (s *Set) newerLeader(known *image.Shard, store *rocketcore.Store) *image.Shard {
 	leader, term := store.Log().Leader()
 	if leader == 0 || int64(term) <= known.Term {
 		return nil
 	}
 	node := s.nodeOf(known.ID, leader)
-	if node == image.NoNode || node == s.b.id() && !store.Log().Serving() {
+	if node == image.NoNode || node == s.id() && !store.Log().Serving() {
 		return nil
 	}
 	next := *known
@@ -163,16 +163,16 @@ const (
 
 // rotateLeader returns a leaderless shard with the node to advertise at this point of the rotation. Only reachable
 // replicas are shown as in sync.
-func (s *shards) rotateLeader(img *image.Image, known *image.Shard, leaderless time.Duration) *image.Shard {
-	away := s.b.unreachableNodes(img)
+func (s *Set) rotateLeader(img *image.Image, known *image.Shard, leaderless time.Duration) *image.Shard {
+	away := s.unreachableNodes(img)
 	next := *known
-	next.Leader, next.Behind = s.b.id(), nil
+	next.Leader, next.Behind = s.id(), nil
 	var others []image.NodeID
 	for _, r := range known.Replicas {
 		if slices.Contains(away, r.Node) || known.Lags(r) {
 			next.Behind = append(next.Behind, r.ID)
 		}
-		if r.Node != s.b.id() {
+		if r.Node != s.id() {
 			others = append(others, r.Node)
 		}
 	}
@@ -182,9 +182,9 @@ func (s *shards) rotateLeader(img *image.Image, known *image.Shard, leaderless t
 	return &next
 }
 
-// image returns the latest metadata, overlaid with the local replicas' observations.
-func (s *shards) image() *image.Image {
-	img := s.b.meta.Image()
+// Image returns the latest metadata, overlaid with the local replicas' observations.
+func (s *Set) Image() *image.Image {
+	img := s.meta.Image()
 	if now := s.observed.Load(); now != nil && now.of == img {
 		return now.with
 	}
@@ -192,4 +192,4 @@ func (s *shards) image() *image.Image {
 }
 
 // LeadersChanged makes the fronts' image reflect new knowledge about leaders.
-func (s *shards) LeadersChanged() { s.leaderChanged.Notify() }
+func (s *Set) LeadersChanged() { s.leaderChanged.Notify() }
