@@ -13,6 +13,7 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/protocol/kafka"
 	"github.com/duolog/duolog/service/route"
+	"github.com/duolog/duolog/service/topics"
 )
 
 // Metadata, v0-v13: brokers, topics and partition leaders.
@@ -135,35 +136,24 @@ func (f *Front) createMissing(ctx context.Context, req *kmsg.MetadataRequest) *i
 	if f.options().NoAutoCreate || req.Version >= 4 && !req.AllowAutoTopicCreation {
 		return img
 	}
-	create := &controller.CreateTopics{Origin: image.ByKafka, Defaults: f.defaults()}
-	names := seen[string]{}
-	for i := range req.Topics {
-		name := req.Topics[i].Topic
-		if name == nil || names.repeated(*name) || len(create.Topics) == controller.MaxTopicsPerCommand {
-			continue
+	missing := topics.Creatable(img, func(yield func(string) bool) {
+		for i := range req.Topics {
+			if name := req.Topics[i].Topic; name != nil && !yield(*name) {
+				return
+			}
 		}
-		if _, err := f.topicNamed(img, *name); err == nil ||
-			controller.CheckTopicName(*name, image.ByKafka, false) != nil {
-			continue
-		}
-		create.Topics = append(create.Topics, controller.NewTopic{Name: *name, Queues: -1, Replicas: -1})
-	}
-	if len(create.Topics) == 0 {
+	})
+	if len(missing) == 0 {
 		return img
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options().RequestTimeout)
 	defer cancel()
-	result, err := controller.Propose(ctx, f.svc, create)
-	if err != nil {
-		if codeOf(err) != throttlingQuotaExceeded {
-			f.log.Warn("topic auto-creation failed", "topics", len(create.Topics), "err", err)
-		}
-		return f.svc.Image()
+	rejected, err := topics.AutoCreateAll(ctx, f.svc, missing, f.options().Partitions)
+	if err != nil && codeOf(err) != throttlingQuotaExceeded {
+		f.log.Warn("topic auto-creation failed", "topics", len(missing), "err", err)
 	}
-	for _, t := range result.Topics {
-		if t.Err != nil && !errors.Is(t.Err, controller.ErrTopicExists) {
-			f.log.Warn("topic auto-creation rejected", "err", t.Err)
-		}
+	for _, err := range rejected {
+		f.log.Warn("topic auto-creation rejected", "err", err)
 	}
 	return f.svc.Image()
 }

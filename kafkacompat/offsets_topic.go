@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service"
 	"github.com/duolog/duolog/service/route"
+	"github.com/duolog/duolog/service/topics"
 )
 
 // offsetsTopic is the topic in which Kafka stores groups, and which monitoring tools read (I-52). Here each shard
@@ -41,7 +42,7 @@ func (f *Front) ensureOffsetsTopic(ctx context.Context) {
 		growth := controller.Growth{Name: offsetsTopic, Queues: int32(len(t.Queues) + lacking)}
 		_, err = controller.GrowTopic(ctx, f.svc, growth)
 	} else {
-		err = f.createOffsetsTopic(ctx, max(lacking, 1))
+		err = topics.CreateOffsetsTopic(ctx, f.svc, int32(max(lacking, 1)), f.defaults())
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded): // an election can take longer than the request may wait
@@ -51,16 +52,6 @@ func (f *Front) ensureOffsetsTopic(ctx context.Context) {
 	case err != nil:
 		f.log.Warn("failed to create or extend the offsets topic", "topic", offsetsTopic, "err", err)
 	}
-}
-
-func (f *Front) createOffsetsTopic(ctx context.Context, queues int) error {
-	result, err := controller.Propose(ctx, f.svc, &controller.CreateTopics{Origin: image.ByBroker,
-		Defaults: f.defaults(),
-		Topics:   []controller.NewTopic{{Name: offsetsTopic, Queues: int32(queues), Replicas: -1, Internal: true}}})
-	if err != nil {
-		return err
-	}
-	return result.Topics[0].Err
 }
 
 // shardsWithoutOffsets counts the shards on which the offsets topic has no partition.

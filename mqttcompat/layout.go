@@ -8,13 +8,13 @@ import (
 	"sync"
 
 	"github.com/duolog/duolog/internal/notify"
-	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/mqttcompat/cluster"
 	"github.com/duolog/duolog/protocol/mqtt/rules"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/delivery"
 	"github.com/duolog/duolog/service/fault"
+	"github.com/duolog/duolog/service/topics"
 )
 
 // layout is the mapping with the partitions of its topics. It is immutable, and is replaced only if either changes.
@@ -131,14 +131,14 @@ func (f *Front) topicFor(ctx context.Context, name string) (*image.Topic, error)
 			return nil, fault.New(fault.UnknownTopic,
 				"topic %q does not exist, and auto-create is off (auto.create.topics.enable)", name)
 		}
-		create := controller.NewTopic{Name: name, Queues: o.Partitions, Replicas: -1}
+		partitions := o.Partitions
 		if name == rules.DefaultTopic {
-			create.Queues = 1 // applications may expect order across topic names
+			partitions = 1 // applications may expect order across topic names
 		}
 		ctx, cancel := context.WithTimeout(ctx, cluster.OpTimeout)
 		defer cancel()
 		var err error
-		if t, err = controller.EnsureTopic(ctx, f.svc.Node, create, image.ByKafka); err != nil {
+		if t, err = topics.AutoCreateMapped(ctx, f.svc.Node, name, partitions); err != nil {
 			return nil, err
 		}
 	}
