@@ -54,7 +54,7 @@ func appendError(t *testing.T, d *testServer, records []byte, s image.Settings, 
 	}
 	must.OK(t, d.front.svc.Configure(o))
 	var a partitionAppend
-	d.front.startAppend(&a, d.node.Image(), &topic, &kafka.Request{Version: version},
+	d.front.startAppend(&a, &route.Caller{}, d.node.Image(), &topic, &kafka.Request{Version: version},
 		&kmsg.ProduceRequestTopicPartition{Records: slices.Clone(records)})
 	return a.Err
 }

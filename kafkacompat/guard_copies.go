@@ -7,11 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/duolog/duolog/kraft/image"
-	"github.com/duolog/duolog/protocol/kafka"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/service/access"
-	"github.com/duolog/duolog/service/delivery"
-	servicefault "github.com/duolog/duolog/service/fault"
 )
 
 // Retries, dead letters and traces are authorized per record; see access.Copies.
@@ -22,26 +19,6 @@ func (a *accessChecker) copies(t *image.Topic) *access.Copies {
 		return nil
 	}
 	return a.front.svc.Guard.Copies(&a.caller, t)
-}
-
-// authorizeCopies checks a batch that a client produces to a topic that holds copies.
-func (f *Front) authorizeCopies(r *kafka.Request, t *image.Topic, records []byte) error {
-	if !f.svc.Guard.Enabled() || !delivery.HoldsCopies(t) {
-		return nil
-	}
-	limits := message.Limits{MaxBatchBytes: max(int(f.svc.Router.SettingsOf(t).MaxMessageBytes), 1)}
-	parse := message.CheckBatch
-	if r.Version < 3 && message.IsOldFormat(records) {
-		parse = message.ConvertMessageSet
-	}
-	batch, err := parse(records, limits)
-	if err == nil {
-		err = f.svc.Guard.AuthorizeCopies(new(callerOf(r)), t, batch)
-	}
-	if err != nil && servicefault.KindOf(err) == servicefault.Unauthorized {
-		return faultf(topicAuthorizationFailed, "%v", err)
-	}
-	return err
 }
 
 // keepAcquired removes the records that were not acquired from a share fetch's batches, which are otherwise sent whole.

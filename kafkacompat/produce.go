@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/protocol/wire"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
+	servicefault "github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/produce"
 	"github.com/duolog/duolog/service/route"
 )
@@ -51,6 +52,7 @@ func (f *Front) produce(r *kafka.Request) kafka.Reply {
 	}
 	// Several partitions share one round of the log. A quota would count the wait for the disk as request time.
 	inline := partitions == 1 && !img.HasQuotas()
+	caller := callerOf(r)
 	var held []*produce.BatchAppend
 	for i := range req.Topics {
 		topic, err := (*image.Topic)(nil), requestErr
@@ -59,14 +61,14 @@ func (f *Front) produce(r *kafka.Request) kafka.Reply {
 			if err == nil {
 				err = checkWritable(topic)
 			} else if req.Version < 13 {
-				_, err = f.topicFor(new(callerOf(r)), img, req.Topics[i].Topic)
+				_, err = f.topicFor(new(caller), img, req.Topics[i].Topic)
 			}
 		}
 		for j := range req.Topics[i].Partitions {
 			appends = append(appends, partitionAppend{inline: inline}) // never reallocates, so held stays valid
 			a := &appends[len(appends)-1]
 			if a.Err = err; err == nil {
-				f.startAppend(a, img, topic, r, &req.Topics[i].Partitions[j])
+				f.startAppend(a, &caller, img, topic, r, &req.Topics[i].Partitions[j])
 			}
 			if a.Held() {
 				held = append(held, &a.BatchAppend)
@@ -154,13 +156,14 @@ func (f *Front) timeout(millis int32) time.Duration {
 
 // startAppend resolves one partition and starts the append of its batch.
 func (f *Front) startAppend(
-	a *partitionAppend, img *image.Image, topic *image.Topic, r *kafka.Request, part *kmsg.ProduceRequestTopicPartition,
+	a *partitionAppend, c *route.Caller, img *image.Image, topic *image.Topic, r *kafka.Request,
+	part *kmsg.ProduceRequestTopicPartition,
 ) {
 	if a.partition, a.Err = f.partitionOf(img, topic, part.Partition); a.Err != nil {
 		return
 	}
 	b := produce.RecordBatch{
-		To: a.partition.located(), Name: a.partition.name, Bytes: part.Records, Memory: r.Memory,
+		Caller: *c, To: a.partition.located(), Name: a.partition.name, Bytes: part.Records, Memory: r.Memory,
 		MessageSet: r.Version < 3 && message.IsOldFormat(part.Records), Inline: a.inline,
 	}
 	if !b.MessageSet {
@@ -169,10 +172,10 @@ func (f *Front) startAppend(
 			return
 		}
 	}
-	if a.Err = f.authorizeCopies(r, topic, b.Bytes); a.Err != nil {
-		return
-	}
 	a.BatchAppend = f.svc.Produce.AppendBatch(&b)
+	if servicefault.KindOf(a.Err) == servicefault.Unauthorized { // a record is a copy from a topic that c may not read
+		a.Err = faultf(topicAuthorizationFailed, "%v", a.Err)
+	}
 	f.written.Add(int64(a.Records))
 }
 

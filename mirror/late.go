@@ -12,6 +12,7 @@ import (
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/rocketcore/records"
+	"github.com/duolog/duolog/service/produce"
 )
 
 // A RocketMQ source delivers delayed and half messages after the promotion, at offsets that local producers have taken.
@@ -47,10 +48,7 @@ func (p *partition) appendLate(ctx context.Context, chunk *source.Chunk) error {
 			return err
 		}
 		key := fmt.Sprintf("%s/%d", lateKey(p.queue), b.Base)
-		pending = append(pending, store.Append(rocketcore.Append{
-			Queue: p.queue, Batch: b.Batch, Attributes: b.Attributes, TagHash: b.TagHash, HasTagHash: b.HasTagHash,
-			Idempotency: &rocketcore.IdempotencyKey{Key: key},
-		}))
+		pending = append(pending, produce.AppendMirrored(store, p.queue, &b, key))
 		change.Delete(key)
 		next = max(next, int64(b.Base)+1)
 	}

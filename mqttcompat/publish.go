@@ -64,7 +64,8 @@ func (s *session) publish(p *mqtt.Publish, frame wire.Frame) error {
 		frame.Release()
 		return err
 	}
-	call := &cluster.Call{Broken: &s.inbox.broken, Done: func(r *cluster.Result) { s.complete(in, r.Err(), r.Uncertain) }}
+	done := func(r *cluster.Result) { s.complete(in, r.Err(), r.Uncertain) }
+	call := &cluster.Call{Broken: &s.inbox.broken, Done: done}
 	call.Op = cluster.Op{Record: recordOf(p, s.idBytes), Stream: s.connection.Number, AtMostOnce: p.QoS == 0}
 	call.Expires = stamp(&call.Record, f.nowMs(), p.Properties.MessageExpiry)
 	shard, err := f.route(s.ctx, &s.caller, acl, p.Topic, p.Retain, &call.Op)
@@ -153,12 +154,7 @@ func (f *Front) route(
 		return image.NoShard, err
 	}
 	op.Kind, op.Record.Key = cluster.Publish, []byte(key)
-	limit := int(f.svc.Router.SettingsOf(t).MaxMessageBytes)
-	if size := message.BatchHeaderBytes + cluster.RecordBytes(&op.Record); size > limit {
-		return image.NoShard, fault.New(fault.InvalidMessage,
-			"the message needs %d bytes, the limit of its topic is %d (max.message.bytes)", size, limit)
-	}
-	if err := f.svc.Produce.CheckRecordSchemas(t, &op.Record); err != nil {
+	if err := f.svc.Produce.AdmitRecord(c, t, &op.Record); err != nil {
 		return image.NoShard, err
 	}
 	op.Queue = cluster.Queue{Topic: message.TopicID(t.ID), Number: partitionOf(op.Record.Key, t.OrderedPartitions())}

@@ -87,7 +87,7 @@ var noProperties mqtt.Properties
 func publicationOf(at cluster.Position, topic, name string, r *message.Record) *publication {
 	m := &publication{
 		Position: at, topic: topic, name: name, payload: append([]byte{}, r.Value...), qos: 1,
-		properties: &noProperties, approxBytes: cluster.RecordBytes(r) + len(name),
+		properties: &noProperties, approxBytes: r.MaxBytes() + len(name),
 	}
 	props := func() *mqtt.Properties {
 		if m.properties == &noProperties {

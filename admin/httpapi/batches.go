@@ -52,7 +52,7 @@ func (b *batcher) add(q client.Queue, m *client.Outgoing) error {
 	if all := b.batches[q]; len(all) > 0 {
 		last := all[len(all)-1]
 		if last.open && next.open && last.FromKafka == next.FromKafka && last.BornTime == next.BornTime &&
-			last.bytes+next.bytes <= int(b.service.Router.SettingsOf(t).MaxMessageBytes) {
+			last.bytes+next.bytes <= b.service.Produce.SizeLimit(t) {
 			last.Batch, last.Items = true, append(last.Items, next.Items...)
 			last.indexes, last.bytes = append(last.indexes, next.indexes...), last.bytes+next.bytes
 			return nil

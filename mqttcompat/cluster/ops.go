@@ -93,7 +93,7 @@ func (o *Op) session() (client string, ok bool) {
 
 // size estimates the bytes that the operation adds to a request.
 func (o *Op) size() int {
-	size := 128 + len(o.Name) + len(o.Owner.Client) + RecordBytes(&o.Record) + 64*len(o.Starts)
+	size := 128 + len(o.Name) + len(o.Owner.Client) + o.Record.MaxBytes() + 64*len(o.Starts)
 	for i := range o.Scans {
 		size += len(o.Scans[i].Filter) + 64*len(o.Scans[i].Before)
 	}
@@ -105,15 +105,6 @@ func (o *Op) size() int {
 	}
 	if o.Update != nil {
 		size += len(o.Update.Subscriptions) + len(o.Update.Progress)
-	}
-	return size
-}
-
-// RecordBytes returns an upper bound of a record's encoded size.
-func RecordBytes(r *message.Record) int {
-	size := 32 + len(r.Key) + len(r.Value)
-	for i := range r.Headers {
-		size += 8 + len(r.Headers[i].Key) + len(r.Headers[i].Value)
 	}
 	return size
 }

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
 	"github.com/duolog/duolog/rocketcore/records"
 	"github.com/duolog/duolog/service/fault"
+	"github.com/duolog/duolog/service/produce"
 	"github.com/duolog/duolog/service/route"
 )
 
@@ -26,9 +26,9 @@ type appends struct {
 
 // target is a partition that a round appends to.
 type target struct {
-	open     bool
-	settings image.Settings
-	last     *batch // nil if it takes no more records
+	open   bool
+	writer produce.RecordWriter
+	last   *batch // nil if it takes no more records
 }
 
 // batch is one append. A message that is stored at most once has a batch of its own.
@@ -47,7 +47,7 @@ func (r *round) target(q Queue) *target {
 		if at, ok := route.Locate(r.svc.Image(), message.Queue(q)); ok {
 			_, err := r.store.Bounds(at.Queue)
 			t.open = err == nil && !r.isMoving(q)
-			t.settings = r.svc.Router.SettingsOf(at.Topic)
+			t.writer = r.svc.Produce.RecordWriter(r.store, r.term, at)
 		}
 		if r.appends.queues == nil {
 			r.appends.queues = map[Queue]*target{}
@@ -68,7 +68,7 @@ func (r *round) unopened(q Queue) Result {
 
 func (r *round) publish(op *Op, result *Result) {
 	t := r.target(op.Queue)
-	size := RecordBytes(&op.Record)
+	size := op.Record.MaxBytes()
 	once := op.Owner.Epoch != 0
 	if !t.open {
 		*result = r.unopened(op.Queue)
@@ -81,7 +81,7 @@ func (r *round) publish(op *Op, result *Result) {
 		}
 	}
 	b := t.last
-	if b == nil || once || b.bytes+size > min(maxBatchBytes, int(t.settings.MaxMessageBytes)) {
+	if b == nil || once || b.bytes+size > min(maxBatchBytes, t.writer.SizeLimit()) {
 		b = &batch{to: t, bytes: message.BatchHeaderBytes}
 		r.appends.batches = append(r.appends.batches, b)
 	}
@@ -101,23 +101,16 @@ func (r *round) proposeAppends() {
 		for _, op := range b.ops {
 			records = append(records, op.Record)
 		}
-		first, settings := b.ops[0], &b.to.settings
-		codec, _ := message.CodecNamed(settings.Compression)
-		a := rocketcore.Append{
-			Queue: message.Queue(first.Queue), LogAppendTime: settings.LogAppendTime,
-			Batch: message.Build(records, message.BuildOptions{Codec: codec, Level: settings.CompressionLevel()}),
+		var key *rocketcore.IdempotencyKey
+		if first := b.ops[0]; first.Owner.Epoch != 0 {
+			key = &rocketcore.IdempotencyKey{Key: onceKey(first.Owner, first.PacketID), Note: first.Queue.text()}
+			r.owned[key.Key] = first.Owner
 		}
-		if first.Owner.Epoch != 0 {
-			a.Idempotency = &rocketcore.IdempotencyKey{
-				Key: onceKey(first.Owner, first.PacketID), Note: first.Queue.text(),
-			}
-			r.owned[a.Idempotency.Key] = first.Owner
-		}
-		// An append is not bound to a term. In a later term, it would be unfenced.
-		if term, leads := r.store.Slots().CoordinatorEpoch(); !leads || term != r.term {
+		pending, leads := b.to.writer.Append(records, key)
+		if !leads {
 			return
 		}
-		b.pending = r.store.Append(a)
+		b.pending = pending
 	}
 }
 

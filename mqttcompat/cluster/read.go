@@ -159,7 +159,7 @@ func (c *Cluster) serveRead(ctx context.Context, from rpc.Origin, r *ReadRequest
 			return false
 		}
 		out.Offsets, out.Records = append(out.Offsets, offset), append(out.Records, record.Clone())
-		size += RecordBytes(record)
+		size += record.MaxBytes()
 		return true
 	})
 	return out, err
@@ -189,7 +189,7 @@ func readStore(ctx context.Context, store *rocketcore.Store, r *ReadRequest, vis
 		err = store.Decoder().EachMessage(ctx, found, r.Offset,
 			func(record *message.Record, _ *message.Attributes) bool {
 				offset := found.BaseOffset + message.Offset(record.OffsetDelta)
-				if r.Single && offset != r.Offset || RecordBytes(record) <= maxRecordBytes && !visit(offset, record) {
+				if r.Single && offset != r.Offset || record.MaxBytes() <= maxRecordBytes && !visit(offset, record) {
 					next, stopped = offset, true
 				}
 				return !stopped

@@ -230,13 +230,13 @@ func (m *member) Acquisition(int) (rocketcore.Acquisition, bool) {
 			_ int) rocketcore.Choice {
 			name, named := mapping.Name(m.source.Topic.Name, r.Key)
 			switch {
-			case at < m.start || !named || !mqtt.Match(m.filter, name) || RecordBytes(r) > maxRecordBytes:
+			case at < m.start || !named || !mqtt.Match(m.filter, name) || r.MaxBytes() > maxRecordBytes:
 				return rocketcore.Skip
 			case size >= 4*readBytes:
 				return rocketcore.Full
 			}
 			m.taken[at] = r.Clone()
-			size += RecordBytes(r)
+			size += r.MaxBytes()
 			return rocketcore.Take
 		},
 	}, true

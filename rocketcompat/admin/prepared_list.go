@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"strings"
 
 	"github.com/duolog/duolog/kraft/image"
@@ -12,7 +11,6 @@ import (
 	"github.com/duolog/duolog/rocketcompat/handler"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
-	"github.com/duolog/duolog/service/delivery"
 	"github.com/duolog/duolog/service/fault"
 	"github.com/duolog/duolog/service/produce"
 	"github.com/duolog/duolog/service/route"
@@ -104,32 +102,5 @@ func ResumeChecks(ctx context.Context, r *handler.Request) *remoting.Command {
 	if err != nil {
 		return r.Fail(err)
 	}
-	found, _, err := store.Search().Resolve(ctx, at)
-	if errors.Is(err, rocketcore.ErrNotFound) {
-		return r.Fail(fault.New(fault.Internal, "there is no message at %s", at))
-	}
-	if err != nil {
-		return r.Fail(err)
-	}
-	if found.Prepared == 0 || found.OriginalQueue == found.Queue || found.BaseOffset < 0 {
-		return r.Fail(fault.New(fault.Internal,
-			"the message at %s is not a transactional message that was discarded to %s", at, route.DiscardTopic))
-	}
-	if t, ok := r.Node.Image().TopicByID(image.UUID(found.OriginalQueue.Topic)); ok {
-		if view := r.Node.Guard.ClusterView(&r.Caller); !view.AllowsTopic(image.Write, t.Name) {
-			return r.Fail(r.Node.Guard.AuthorizeFound(&r.Caller, image.Write, t.Name))
-		}
-	}
-	m, err := delivery.First(store.Decoder(), &found)
-	if err != nil {
-		return r.Fail(err)
-	}
-	group, _ := m.Property(delivery.ProducerGroup)
-	a := rocketcore.Append{
-		Queue: found.OriginalQueue, Batch: found.Batch, Attributes: found.Attributes, TagHash: found.TagHash,
-		HasTagHash:    found.HasTagHash,
-		LogAppendTime: found.Batch.IsLogAppendTime(),
-	}
-	_, err = store.HalfMessages().Prepare(rocketcore.Preparation{Append: a, Group: group}).Wait(ctx)
-	return r.Done(err)
+	return r.Done(r.Node.Produce.ResumeChecks(ctx, &r.Caller, store, at))
 }

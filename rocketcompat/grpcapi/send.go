@@ -94,11 +94,8 @@ func (c *client) checkMessages(messages []*v2.Message) error {
 			return errLiteTopics
 		}
 		topic := c.ref(nameOf(m.GetTopic()), "", 0).Topic
-		limit := svc.Options().Topics.MaxMessageBytes
-		if topic.Topic != nil {
-			limit = svc.Router.SettingsOf(topic.Topic).MaxMessageBytes
-		}
-		if len(m.GetBody()) > int(limit) {
+		// One oversized body rejects the whole request, before any of its messages is stored.
+		if limit := svc.Produce.SizeLimit(topic.Topic); len(m.GetBody()) > limit {
 			return reject(v2.Code_MESSAGE_BODY_TOO_LARGE, "the body has %d bytes; the limit of topic %q is %d (%s)",
 				len(m.GetBody()), topic.Name, limit, image.MaxMessageBytes)
 		}

@@ -14,6 +14,15 @@ type Record struct {
 	Headers     []Header
 }
 
+// MaxBytes returns an upper bound of the record's encoded size.
+func (r *Record) MaxBytes() int {
+	size := 32 + len(r.Key) + len(r.Value)
+	for i := range r.Headers {
+		size += 8 + len(r.Headers[i].Key) + len(r.Headers[i].Value)
+	}
+	return size
+}
+
 // Header is one header of a record. Names may repeat, and values are arbitrary bytes.
 type Header struct {
 	Key   string

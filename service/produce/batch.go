@@ -19,11 +19,18 @@ import (
 	"github.com/duolog/duolog/service/route"
 )
 
-// batch is the record batch built from a send, with the metadata that the index needs.
+// batch is an admitted record batch, with the metadata that the index needs.
 type batch struct {
-	bytes      message.Batch
-	memory     *memory.Block // backing memory of bytes
-	attributes []byte        // RocketMQ's attributes of the messages, which are stored beside the records
+	bytes         message.Batch
+	memory        *memory.Block // backing memory of bytes, if they were built here
+	logAppendTime bool          // the topic uses LogAppendTime
+
+	// For an encodedBatch.
+	hasSystemHeaders bool // a record has a header named like a RocketMQ system property
+	keyless          bool // no record has a key or a header that carries one
+
+	// For a messageList.
+	attributes []byte // RocketMQ's attributes of the messages, which are stored beside the records
 	tagHash    int64
 	sameTag    bool
 	due        int64  // delivery time in ms; 0: immediately
@@ -55,17 +62,13 @@ func (d *draft) release() {
 }
 
 // buildBatch turns the messages of a send into one record batch.
-func (p *Service) buildBatch(s *Send, to route.Queue, host netip.AddrPort) (batch, error) {
-	if s.source != nil && s.FromKafka {
-		return p.kafkaBatch(s, to.Topic)
-	}
-	if err := p.CheckSize(s, to.Topic); err != nil {
-		return batch{}, err
+func (p *Service) buildBatch(s *Send, to route.Queue, host netip.AddrPort, settings image.Settings) (batch, error) {
+	if s.isKafkaBatch() {
+		return kafkaBatch(s, to.Topic, settings)
 	}
 	d := drafts.Get().(*draft)
 	defer d.release()
 	d.records, d.attributes = slices.Grow(d.records, len(s.Items)), slices.Grow(d.attributes, len(s.Items))
-	settings := p.router.SettingsOf(to.Topic)
 	out := batch{sameTag: true}
 	for i := range s.Items {
 		m, err := p.incoming(s, &s.Items[i], host, d)
@@ -147,24 +150,6 @@ func keyMissing(s *Send, i int, topic *image.Topic) error {
 	return fault.New(fault.InvalidMessage, "required message key is missing: topic %q is compacted and keeps the "+
 		"newest message of each key, but %s has no KEYS",
 		topic.Name, which)
-}
-
-// CheckSize checks the size of the bodies, as received, against the topic's limit.
-func (p *Service) CheckSize(s *Send, topic *image.Topic) error {
-	limit := int(p.router.SettingsOf(topic).MaxMessageBytes)
-	size := 0
-	for i := range s.Items {
-		size += len(s.Items[i].Body)
-	}
-	if size > limit {
-		return tooLarge(size, limit, topic)
-	}
-	return nil
-}
-
-func tooLarge(size, limit int, topic *image.Topic) error {
-	return fault.New(fault.InvalidMessage, "message is %s bytes, limit for %q is %s (%s)",
-		text.Number(size), topic.Name, text.Number(limit), image.MaxMessageBytes)
 }
 
 // Batchable reports whether a send's messages can be part of a batch. A batch cannot go to a group's topic, and its

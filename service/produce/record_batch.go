@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/memory"
-	"github.com/duolog/duolog/internal/text"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -16,9 +15,10 @@ import (
 
 // RecordBatch is a batch that a producer has encoded in the stored format, with its destination.
 type RecordBatch struct {
-	To    route.Queue
-	Name  string // the producer's name for the topic
-	Bytes []byte
+	Caller route.Caller
+	To     route.Queue
+	Name   string // the producer's name for the topic
+	Bytes  []byte
 	// MessageSet marks Bytes as a message set of format 0 or 1, which is converted to a batch.
 	MessageSet bool
 	Memory     *memory.Block // backs Bytes; may be nil
@@ -40,19 +40,17 @@ type BatchAppend struct {
 // Held reports whether the batch is transactional and waits for AppendHeld.
 func (a *BatchAppend) Held() bool { return a.held != nil }
 
-// AppendBatch validates a batch against its topic's settings and proposes it, which fixes its position in the log. A
-// transactional batch is held instead.
+// AppendBatch admits a batch and proposes it, which fixes its position in the log. A transactional batch is held
+// instead.
 func (p *Service) AppendBatch(b *RecordBatch) BatchAppend {
-	settings := p.router.SettingsOf(b.To.Topic)
-	batch, err := b.check(settings, p.env.Now())
-	if err == nil {
-		err = p.checkSchemas(b.To.Topic, batch.Batch)
-	}
+	batch, err := p.admit(&write{
+		form: encodedBatch, caller: b.Caller, to: b.To, name: b.Name, bytes: b.Bytes, messageSet: b.MessageSet,
+	})
 	if err != nil {
 		return BatchAppend{Err: err}
 	}
 	a := rocketcore.Append{
-		Queue: b.To.Queue, Batch: batch.Batch, Keyless: batch.keyless, LogAppendTime: settings.LogAppendTime,
+		Queue: b.To.Queue, Batch: batch.bytes, Keyless: batch.keyless, LogAppendTime: batch.logAppendTime,
 		Memory: b.Memory,
 	}
 	a.HasTagHash = !batch.hasSystemHeaders // no record has a tag, so RocketMQ tag filters can skip the batch
@@ -61,10 +59,10 @@ func (p *Service) AppendBatch(b *RecordBatch) BatchAppend {
 			return BatchAppend{Err: fmt.Errorf("topic %q: %w", b.Name, err)}
 		}
 	}
-	out := BatchAppend{LogAppendTime: settings.LogAppendTime, Records: batch.Count(), Bytes: len(batch.Batch)}
+	out := BatchAppend{LogAppendTime: batch.logAppendTime, Records: batch.bytes.Count(), Bytes: len(batch.bytes)}
 	out.Delayed = a.Due != 0 || a.Parts != nil
 	switch {
-	case !batch.IsTransactional():
+	case !batch.bytes.IsTransactional():
 		a.Inline = b.Inline
 		out.Pending = b.To.Store.Append(a)
 	case out.Delayed:
@@ -79,52 +77,40 @@ func invalidBatch(cause error, format string, args ...any) error {
 	return &fault.Error{Kind: fault.InvalidMessage, Text: fmt.Sprintf(format, args...), Cause: cause}
 }
 
-// check validates the batch in Kafka's order (LogValidator) and returns the batch to store.
-func (b *RecordBatch) check(s image.Settings, now time.Time) (checkedBatch, error) {
-	if !b.MessageSet && len(b.Bytes) > int(s.MaxMessageBytes) {
-		return checkedBatch{}, invalidBatch(message.ErrTooLarge,
-			"topic %q: message is %s bytes, limit for %[1]q is %[3]s (max.message.bytes)", b.Name,
-			text.Number(len(b.Bytes)), text.Number(int(s.MaxMessageBytes)))
+// checkBatch validates an encodedBatch in Kafka's order (LogValidator) and returns the batch to store.
+func (w *write) checkBatch(s image.Settings, now time.Time) (batch, error) {
+	b, err := w.parse(batchLimits(s))
+	if err == nil && !w.messageSet {
+		err = b.CheckProduced()
 	}
-	batch, err := b.parse(batchLimits(s))
 	var checked message.Checked
 	if err == nil {
-		checked, err = checkRecords(batch, s, now)
+		checked, err = checkRecords(b, s, now)
 	}
 	if errors.Is(err, message.ErrOffsetDelta) { // Kafka accepts them, for the sake of older clients
-		if batch, err = batch.Renumber(batchLimits(s)); err == nil {
-			checked, err = checkRecords(batch, s, now)
+		if b, err = b.Renumber(batchLimits(s)); err == nil {
+			checked, err = checkRecords(b, s, now)
 		}
 	}
-	if codec, ok := message.CodecNamed(s.Compression); ok && err == nil && codec != batch.Codec() {
-		batch, err = batch.Recompress(codec, s.CompressionLevel(), batchLimits(s))
+	if codec, ok := message.CodecNamed(s.Compression); ok && err == nil && codec != b.Codec() {
+		b, err = b.Recompress(codec, s.CompressionLevel(), batchLimits(s))
 	}
 	if errors.Is(err, message.ErrTooLarge) {
-		return checkedBatch{}, fmt.Errorf("topic %q: %w (max.message.bytes)", b.Name, err)
+		return batch{}, fmt.Errorf("topic %q: %w (max.message.bytes)", w.name, err)
 	}
 	if err != nil {
-		return checkedBatch{}, fmt.Errorf("topic %q: %w", b.Name, err)
+		return batch{}, fmt.Errorf("topic %q: %w", w.name, err)
 	}
-	return checkedBatch{batch, checked.SystemNames, !checked.SystemNames && checked.NullKeys == batch.Count()}, nil
+	keyless := !checked.SystemNames && checked.NullKeys == b.Count()
+	return batch{bytes: b, hasSystemHeaders: checked.SystemNames, keyless: keyless}, nil
 }
 
-// parse validates everything except the individual records.
-func (b *RecordBatch) parse(limits message.Limits) (message.Batch, error) {
-	if b.MessageSet {
-		return message.ConvertMessageSet(b.Bytes, limits)
+// parse checks the framing of an encodedBatch, or converts a message set.
+func (w *write) parse(limits message.Limits) (message.Batch, error) {
+	if w.messageSet {
+		return message.ConvertMessageSet(w.bytes, limits)
 	}
-	batch, err := message.CheckBatch(b.Bytes, limits)
-	if err != nil {
-		return nil, err
-	}
-	return batch, batch.CheckProduced()
-}
-
-// checkedBatch is a validated batch.
-type checkedBatch struct {
-	message.Batch
-	hasSystemHeaders bool // a record has a header named like a RocketMQ system property
-	keyless          bool // no record has a key or a header that carries one
+	return message.CheckBatch(w.bytes, limits)
 }
 
 // checkRecords validates every record, as Kafka does, so that consumers never receive unreadable data. It corrects the

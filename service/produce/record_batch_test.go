@@ -11,8 +11,8 @@ import (
 
 var testTime = time.UnixMilli(1_700_000_000_000)
 
-func checkWithDefaults(b message.Batch) (checkedBatch, error) {
-	return (&RecordBatch{Name: "orders", Bytes: b}).check(image.DefaultSettings(), testTime)
+func checkWithDefaults(b message.Batch) (batch, error) {
+	return (&write{name: "orders", bytes: b}).checkBatch(image.DefaultSettings(), testTime)
 }
 
 // Out-of-range timestamps are reported per record (KIP-467).
@@ -36,10 +36,10 @@ func TestCheckBatchCorrectsMaxTimestamp(t *testing.T) {
 		message.BuildOptions{})
 	sent.SetMaxTimestamp(testTime.UnixMilli() - 77)
 	got, err := checkWithDefaults(sent)
-	if err != nil || got.MaxTimestamp() != testTime.UnixMilli() {
-		t.Fatalf("%v, greatest time %d", err, got.MaxTimestamp())
+	if err != nil || got.bytes.MaxTimestamp() != testTime.UnixMilli() {
+		t.Fatalf("%v, greatest time %d", err, got.bytes.MaxTimestamp())
 	}
-	if _, err := message.CheckBatch(got.Batch, message.Limits{}); err != nil {
+	if _, err := message.CheckBatch(got.bytes, message.Limits{}); err != nil {
 		t.Error(err)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/duolog/duolog/service/fault"
 )
 
-// Confluent's wire format identifies a schema by a magic byte and what follows it, at the start of a key or value, or in
-// a header.
+// Confluent's wire format identifies a schema by a magic byte and what follows it, at the start of a key or value, or
+// in a header.
 const (
 	idMagic, idBytes     = 0, 1 + 4
 	guidMagic, guidBytes = 1, 1 + 16
@@ -27,20 +27,14 @@ var (
 	valuePart = recordPart{"value", "__value_schema_id", image.ValueSchemaValidation, image.ValueSubjectStrategy}
 )
 
-// CheckRecordSchemas is checkSchemas for a front that builds its batches after it has admitted each record.
-func (p *Service) CheckRecordSchemas(t *image.Topic, r *message.Record) error {
-	if keys, values := t.ValidatesSchemas(); !keys && !values {
-		return nil
-	}
-	return p.checkSchemas(t, message.Build([]message.Record{*r}, message.BuildOptions{}))
+func validatesSchemas(t *image.Topic) bool {
+	keys, values := t.ValidatesSchemas()
+	return keys || values
 }
 
-// checkSchemas rejects a valid batch if the topic validates schemas and a record does not name a schema of the topic's
-// subject. It does not decode payloads.
+// checkSchemas rejects a valid batch for a topic that validates schemas if a record does not name a schema of the
+// topic's subject. It does not decode payloads.
 func (p *Service) checkSchemas(t *image.Topic, batch message.Batch) error {
-	if keys, values := t.ValidatesSchemas(); !keys && !values {
-		return nil
-	}
 	unknown, err := checkSchemaIDs(p.env.Image().Schemas(), t, batch)
 	if unknown {
 		// The producer may just have registered the schema at another node, and would not retry.
@@ -69,7 +63,8 @@ func checkSchemaIDs(all *image.Schemas, t *image.Topic, batch message.Batch) (un
 	}
 	defer records.Close()
 	keys, values := t.ValidatesSchemas()
-	key, value := partCheck{recordPart: keyPart, all: all, topic: t}, partCheck{recordPart: valuePart, all: all, topic: t}
+	key := partCheck{recordPart: keyPart, all: all, topic: t}
+	value := partCheck{recordPart: valuePart, all: all, topic: t}
 	bad := message.RecordsError{Kind: message.ErrInvalidRecord}
 	for i := 0; len(bad.Records) < message.MaxRecordErrors && records.Next(); i++ {
 		r, reason := records.Record(), ""

@@ -1,6 +1,7 @@
-// Package produce stores messages: it creates missing topics, validates and builds batches, schedules delayed messages,
-// and prepares and decides transactional ones. Operations run on the node that leads the queue. They authorize only
-// individual records (access.Guard.AuthorizeCopy); the caller authorizes the operation.
+// Package produce stores the messages of all protocols: it applies the rules of their topic (admission.go), builds
+// batches, schedules delayed messages, and prepares and decides transactional ones. Operations run on the node that
+// leads the queue. They authorize only individual records (access.Guard.AuthorizeCopy); the caller authorizes the
+// operation.
 package produce
 
 import (
@@ -109,8 +110,8 @@ type Sent struct {
 }
 
 // Start validates a send and submits it to the log; Wait returns the result. Sends to one queue are stored in the order
-// in which they were started. Start blocks only on log backpressure and to look up an unknown schema id. A missing topic
-// is created in Wait, where order is not preserved.
+// in which they were started. Start blocks only on log backpressure and to look up an unknown schema id. A missing
+// topic is created in Wait, where order is not preserved.
 //
 // The checks follow the order of SendMessageProcessor: name, system topic, existence, queue, properties, size.
 func (p *Service) Start(s *Send) *PendingSend {
@@ -181,21 +182,15 @@ func (s *PendingSend) append(img *image.Image) {
 		return
 	}
 	s.host = p.router.ShardHost(img, s.send.Caller.Endpoint, s.to.Shard)
-	if s.batch, s.err = p.buildBatch(s.send, s.to, s.host); s.err != nil {
-		return
-	}
-	if s.err = p.guard.AuthorizeCopies(&s.send.Caller, s.to.Topic, s.batch.bytes); s.err == nil {
-		s.err = p.checkSchemas(s.to.Topic, s.batch.bytes)
-	}
+	s.batch, s.err = p.admit(&write{form: messageList, caller: s.send.Caller, to: s.to, send: s.send, host: s.host})
 	if s.err != nil {
-		s.batch.memory.Release()
 		return
 	}
 	a := rocketcore.Append{
 		Queue: s.to.Queue, Batch: s.batch.bytes, Memory: s.batch.memory, Attributes: s.batch.attributes,
 		TagHash: s.batch.tagHash, HasTagHash: s.batch.sameTag, Due: s.batch.due,
 		IDHash:        message.IDHash(s.batch.uniqueID),
-		LogAppendTime: p.router.SettingsOf(s.to.Topic).LogAppendTime,
+		LogAppendTime: s.batch.logAppendTime,
 	}
 	if half := s.send.prepared; half != nil {
 		preparation := rocketcore.Preparation{Append: a, Group: half.group, Immunity: half.immunity}

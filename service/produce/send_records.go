@@ -57,9 +57,12 @@ func (p *Service) DecodeRecords(s *Send) error {
 	return nil
 }
 
-// kafkaBatch builds a batch whose records have no RocketMQ attributes, as if a Kafka producer had written it.
-func (p *Service) kafkaBatch(s *Send, topic *image.Topic) (out batch, err error) {
-	settings := p.router.SettingsOf(topic)
+// isKafkaBatch reports whether a send carries a batch of Kafka records.
+func (s *Send) isKafkaBatch() bool { return s.source != nil && s.FromKafka }
+
+// kafkaBatch builds a batch whose records have no RocketMQ attributes, as if a Kafka producer had written it. As for
+// such a producer, the size limit applies to the encoded batch.
+func kafkaBatch(s *Send, topic *image.Topic, settings image.Settings) (out batch, err error) {
 	for i := range s.source.records {
 		if settings.Compact && s.source.records[i].Key == nil {
 			return out, keyMissing(s, i, topic)

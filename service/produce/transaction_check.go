@@ -208,3 +208,41 @@ func (p *Service) ReadPrepared(
 	}
 	return d, nil
 }
+
+// ResumeChecks prepares a message again that was discarded as undecided, so that its transaction checks resume. at is
+// the position of its copy in the discard topic. The message was admitted when it was sent, and is not checked again.
+// The caller authorizes the operation on the cluster, which covers every topic without a deny rule.
+func (p *Service) ResumeChecks(
+	ctx context.Context, c *route.Caller, store *rocketcore.Store, at message.Position,
+) error {
+	found, _, err := store.Search().Resolve(ctx, at)
+	if errors.Is(err, rocketcore.ErrNotFound) {
+		return fault.New(fault.Internal, "there is no message at %s", at)
+	}
+	if err != nil {
+		return err
+	}
+	discarded := found.Prepared != 0 && found.OriginalQueue != found.Queue && found.BaseOffset >= 0
+	if !discarded {
+		return fault.New(fault.Internal,
+			"the message at %s is not a transactional message that was discarded to %s", at, route.DiscardTopic)
+	}
+	view := p.guard.ClusterView(c)
+	t, exists := p.env.Image().TopicByID(image.UUID(found.OriginalQueue.Topic))
+	if exists && !view.AllowsTopic(image.Write, t.Name) {
+		if err := p.guard.AuthorizeFound(c, image.Write, t.Name); err != nil {
+			return err
+		}
+	}
+	m, err := delivery.First(store.Decoder(), &found)
+	if err != nil {
+		return err
+	}
+	group, _ := m.Property(delivery.ProducerGroup)
+	a := rocketcore.Append{
+		Queue: found.OriginalQueue, Batch: found.Batch, Attributes: found.Attributes, TagHash: found.TagHash,
+		HasTagHash: found.HasTagHash, LogAppendTime: found.Batch.IsLogAppendTime(),
+	}
+	_, err = store.HalfMessages().Prepare(rocketcore.Preparation{Append: a, Group: group}).Wait(ctx)
+	return err
+}

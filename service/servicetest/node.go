@@ -155,7 +155,7 @@ func (n *node) openQueues(ctx context.Context, topics []string) error {
 			if len(queues) == 0 {
 				continue
 			}
-			if err := store.OpenQueues(ctx, queues); err != nil {
+			if err := store.Queues().Open(ctx, queues); err != nil {
 				return err
 			}
 		}
