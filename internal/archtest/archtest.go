@@ -149,7 +149,7 @@ func (m *Module) Check() []Finding {
 	found := checkModFile(m)
 	for _, rule := range []func(*Module, func(*File, token.Pos, string, ...any)){
 		checkImports, checkOwners, checkFileCalls, checkSleeps, checkBubbles, checkSkips, checkNames, checkComments,
-		checkLanguage, checkPlacement, checkLeaderTasks, checkRecordPrefixes, checkHeaders, checkAssignments,
+		checkLanguage, checkPlacement, checkLeaderTasks, checkRecordPrefixes, checkHeaders, checkAssignments, checkAppends,
 	} {
 		rule(m, func(file *File, at token.Pos, format string, args ...any) {
 			found = append(found, Finding{file.Name, m.fset.Position(at).Line, fmt.Sprintf(format, args...)})
