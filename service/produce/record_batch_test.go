@@ -5,8 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore/message"
+	"github.com/duolog/duolog/service/access"
+	"github.com/duolog/duolog/service/route"
 )
 
 var testTime = time.UnixMilli(1_700_000_000_000)
@@ -65,5 +68,30 @@ func TestKeylessBatchesAreMarked(t *testing.T) {
 		if err != nil || got.keyless != c.keyless {
 			t.Errorf("%s: keyless is %v, %v", name, got.keyless, err)
 		}
+	}
+}
+
+// Admission is on the path of every produce request and every MQTT publish.
+func TestAdmissionAddsNoAllocations(t *testing.T) {
+	e := defaultEnv(t)
+	p := &Service{env: e, router: &route.Router{Env: e}, guard: &access.Guard{}}
+	topic := &image.Topic{Name: "orders"}
+	record := message.Record{Timestamp: -1, Value: []byte("v")}
+	encoded := message.Build([]message.Record{record}, message.BuildOptions{})
+	allocations := func(f func() error) float64 { return testing.AllocsPerRun(100, func() { must.OK(t, f()) }) }
+	parsing := allocations(func() error {
+		b, err := message.CheckBatch(encoded, message.Limits{})
+		if err == nil {
+			_, err = b.CheckRecords(message.RecordRules{})
+		}
+		return err
+	})
+	ofBatch := allocations(func() error {
+		_, err := p.admit(&write{form: encodedBatch, to: route.Queue{Topic: topic}, bytes: encoded})
+		return err
+	})
+	ofRecord := allocations(func() error { return p.AdmitRecord(&route.Caller{}, topic, &record) })
+	if ofBatch > parsing || ofRecord > 0 {
+		t.Errorf("%v allocations for a batch, of which %v parse it; %v for a record", ofBatch, parsing, ofRecord)
 	}
 }

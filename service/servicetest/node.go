@@ -42,11 +42,12 @@ func openNode(t testing.TB, o Options, log *slog.Logger) *node {
 		n.stores = append(n.stores, openStore(t, shard.UID, log))
 	}
 	incarnation := n.newID()
+	listener := image.Listener{Name: Listener, Protocol: route.ProtocolRemoting, Host: "127.0.0.1", Port: 10911}
 	commands := []controller.Command{
 		bootstrap,
 		&controller.RegisterNode{
 			ClusterID: clusterID, Node: nodeID, Incarnation: incarnation, Directory: n.newID(),
-			Listeners: []image.Listener{{Name: Listener, Protocol: Listener, Host: "127.0.0.1", Port: 10911}},
+			Listeners: []image.Listener{listener},
 		},
 		&controller.FenceNode{Node: nodeID, Incarnation: incarnation, Fenced: false},
 	}

@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	// Listener is the name of the node's only listener.
-	Listener = "PLAINTEXT"
+	// Listener is the name of the only listener in the node's registration. No socket is open.
+	Listener = "ROCKETMQ"
 	// Admin is the super user.
 	Admin = "admin"
 )
