@@ -1,5 +1,5 @@
-// Package topics creates the topics that operations need: on a first send, and for retries, dead letters and traces.
-// It also keeps messages in order when a topic grows.
+// Package topics creates the topics that operations need: on their first use by a client of any protocol, and for
+// retries, dead letters and traces. It also keeps messages in order when a topic grows.
 package topics
 
 import (
