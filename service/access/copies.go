@@ -108,8 +108,10 @@ func (g *Guard) AuthorizeCopy(c *route.Caller, topic string, r *message.Record) 
 		}
 		named = true
 	}
-	if !named && g.Authorizer.Settings().Decide(img, c.AuthClient(), image.Write, image.TopicResource, topic).
-		ByGroupRule() {
+	if named {
+		return nil
+	}
+	if g.Authorizer.Settings().Decide(img, c.AuthClient(), image.Write, image.TopicResource, topic).ByGroupRule() {
 		return fault.New(fault.Unauthorized,
 			"%s is not authorized to Write Topic %q: a group's ACL allows only messages with the property %s",
 			fault.Clip(c.Principal), topic, delivery.RetryTopic)

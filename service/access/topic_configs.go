@@ -64,7 +64,9 @@ func (g *Guard) toSetAlias(
 	settings := g.Authorizer.Settings()
 	client := c.AuthClient()
 	for _, o := range authorizer.OperationsOf(image.TopicResource) {
-		if settings.DecideTopic(img, client, o, after).Allowed && !settings.DecideTopic(img, client, o, before).Allowed {
+		gained := settings.DecideTopic(img, client, o, after).Allowed &&
+			!settings.DecideTopic(img, client, o, before).Allowed
+		if gained {
 			needed = append(needed, Requirement{o, image.TopicResource, before.Name})
 		}
 	}

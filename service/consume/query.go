@@ -265,9 +265,10 @@ func (s *Service) viewed(
 			own = r.Clone()
 		}
 		if int(r.OffsetDelta) == ordinal {
-			out = delivery.Convert(s.env, name, route.LocalID(t, found.Queue), found, &own,
-				r.Attributes(attributes))
-			err = copies.AuthorizeRead(found, r)
+			if err = copies.AuthorizeRead(found, r); err != nil {
+				return false
+			}
+			out = delivery.Convert(s.env, name, route.LocalID(t, found.Queue), found, &own, r.Attributes(attributes))
 			out.Record = delivery.View(s.env, found, r, r.Attributes(attributes))
 			if found.BaseOffset < 0 {
 				out.Offset = -1

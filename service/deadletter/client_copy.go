@@ -56,8 +56,11 @@ func (d *Service) StoreCopy(ctx context.Context, m *Copy) (rocketcore.Appended, 
 	if err := d.redirectResent(ctx, img, c); err != nil {
 		return rocketcore.Appended{}, 0, err
 	}
-	if name, _ := c.message.Property(delivery.RetryTopic); c.popRetryTopic == "" && !c.dead && c.failures() == 0 &&
-		strings.HasSuffix(c.group, "_"+name) {
+	name, _ := c.message.Property(delivery.RetryTopic)
+	resent := !c.dead && c.failures() == 0
+	// The retry topic of the group g_name is also the legacy retry topic of the POP group g for the topic name.
+	shared := c.popRetryTopic == "" && strings.HasSuffix(c.group, "_"+name)
+	if resent && shared {
 		delivery.SetProperty(&c.message, delivery.RetryGroup, c.group)
 	}
 	return d.storeFailure(ctx, c)

@@ -21,8 +21,9 @@ type Source struct {
 // the next acquisition.
 func (d *Service) Move(ctx context.Context, q *Source, exhausted []rocketcore.ExhaustedRecord) {
 	for i := range exhausted {
-		if err := d.moveOne(ctx, q, &exhausted[i]); err != nil && !errors.Is(err, rocketcore.ErrNotLeased) &&
-			ctx.Err() == nil && !d.isRemoved(ctx, q, exhausted[i].Offset) {
+		err := d.moveOne(ctx, q, &exhausted[i])
+		failed := err != nil && !errors.Is(err, rocketcore.ErrNotLeased) && ctx.Err() == nil
+		if failed && !d.isRemoved(ctx, q, exhausted[i].Offset) {
 			d.env.Log.Warn("failed to store dead letter; retrying", "group", q.Group, "topic", q.Called.Name,
 				"queue", q.LocalID(), "offset", exhausted[i].Offset, "reason", err)
 		}

@@ -33,7 +33,7 @@ type progress struct {
 	pulled  map[message.Queue]pulledQueue
 	// pulledOn is set if pull consumers have committed since the offsets were last checked.
 	pulledOn atomic.Bool
-	touched  time.Time // guarded by pops.mu
+	touched  time.Time // guarded by Manager.mu
 }
 
 const (

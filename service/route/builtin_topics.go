@@ -29,7 +29,7 @@ func (r *Router) IsCluster(name string) bool {
 	return slices.Contains(r.Options().ClusterNames(), name)
 }
 
-// Builtin is a topic named after the cluster or a broker.
+// BuiltinTopic is a topic named after the cluster or a broker.
 type BuiltinTopic struct {
 	Store  string // the internal topic that stores its messages
 	Queues int32  // per broker

@@ -116,13 +116,21 @@ func (r *rates[K]) recent(k K, d time.Duration) Rate {
 	from := x.now
 	for _, past := range x.past[:2] {
 		for _, s := range past {
-			old, enough := x.now.at-s.at >= d.Milliseconds(), x.now.at-from.at >= d.Milliseconds()
-			if old && (!enough || s.at > from.at) || !old && !enough && s.at < from.at {
+			if isBetterStart(s, from, x.now.at-d.Milliseconds()) {
 				from = s
 			}
 		}
 	}
 	return x.since(from)
+}
+
+// isBetterStart reports whether a period that should begin at start is better measured from s than from best. The best
+// sample is the newest one that is old enough or, if there is none, the oldest.
+func isBetterStart(s, best sample, start int64) bool {
+	if best.at <= start {
+		return best.at < s.at && s.at <= start
+	}
+	return s.at < best.at
 }
 
 func (x *sampledCounter) since(s sample) Rate {
