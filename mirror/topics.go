@@ -113,7 +113,7 @@ func (s *Service) planTopics(
 			f.problemf("topic %q has partitions that are unavailable at the source", t.SourceName)
 			continue
 		}
-		if room < len(t.Partitions) {
+		if len(commands) == 0 || room < len(t.Partitions) {
 			commands = append(commands, &controller.MirrorTopics{Mirror: controller.RefOf(m), Defaults: defaults})
 			room = partitionsPerCommand
 		}

@@ -154,3 +154,13 @@ func TestReplacementKeepsUniqueRecords(t *testing.T) {
 		}
 	}
 }
+
+// A RocketMQ topic may have no queues.
+func TestTopicWithoutPartitionsIsRejected(t *testing.T) {
+	f := newFixture()
+	f.addSource("empty")
+	f.addSource("logs", 1)
+	if got, want := describePlan(t, f), "copy logs, reject empty"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
