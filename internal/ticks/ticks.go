@@ -1,4 +1,4 @@
-// Package ticks provides an iterator for periodic work.
+// Package ticks provides an iterator and a timer for periodic work.
 package ticks
 
 import (
