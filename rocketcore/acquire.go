@@ -301,7 +301,7 @@ func (g *collector) readAgain(l redelivery) error {
 		f := &got.Batches[i]
 		err := g.leases.decoder.EachMessage(g.ctx, f, l.at,
 			func(r *message.Record, attributes *message.Attributes) bool {
-				if f.offset(r) != l.at {
+				if f.OffsetOf(r) != l.at {
 					return false
 				}
 				found = true
@@ -357,7 +357,7 @@ func (a *Acquisition) isolation() Isolation {
 
 // readNew reads records that were never delivered.
 func (g *collector) readNew() error {
-	b, err := g.leases.reads.Bounds(g.Queue)
+	b, err := g.leases.machine.View(g.Queue)
 	if err != nil {
 		return err
 	}
@@ -404,7 +404,7 @@ func (g *collector) takeNew(got *ReadResult, from message.Offset, capacity *int)
 		}
 		err := g.leases.decoder.EachMessage(g.ctx, f, from,
 			func(r *message.Record, attributes *message.Attributes) bool {
-				at := f.offset(r)
+				at := f.OffsetOf(r)
 				if *capacity <= 0 {
 					next, g.full = at, true
 					return false

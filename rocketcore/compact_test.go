@@ -52,7 +52,7 @@ func readVersions(t testing.TB, s *Store, q message.Queue, from message.Offset, 
 				if r.Value == nil {
 					end = "-"
 				}
-				out = append(out, fmt.Sprintf("%d:%s%s", f.offset(r), r.Key, end))
+				out = append(out, fmt.Sprintf("%d:%s%s", f.OffsetOf(r), r.Key, end))
 				return true
 			})
 			if err != nil {
@@ -214,8 +214,8 @@ func TestCompact(t *testing.T) {
 	if err := s.Queues().Delete(t.Context(), []message.Queue{q}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Compactor().Compact(t.Context()); err != nil || len(s.machine.openedFiles().Queues()) > 0 {
-		t.Errorf("files of %v are left, %v", s.machine.openedFiles().Queues(), err)
+	if err := s.Compactor().Compact(t.Context()); err != nil || len(s.machine.CompactedFiles().Queues()) > 0 {
+		t.Errorf("files of %v are left, %v", s.machine.CompactedFiles().Queues(), err)
 	}
 }
 

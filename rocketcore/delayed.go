@@ -51,7 +51,7 @@ func (t *Timers) List(ctx context.Context, o DelayedOptions) ([]Delayed, error) 
 	o.Until = cmp.Or(o.Until, math.MaxInt64)
 	wanted := t.machine.ids(o.Queues)
 	if len(o.Queues) == 0 {
-		wanted, _ = t.machine.queuesByID()
+		wanted, _ = t.machine.QueuesByID()
 		moving, _ := t.machine.activeMoves()
 		maps.DeleteFunc(wanted, func(_ uint64, k message.Queue) bool { return moving[k].Arriving() })
 	}
@@ -63,13 +63,13 @@ func (t *Timers) List(ctx context.Context, o DelayedOptions) ([]Delayed, error) 
 	}
 	g := wheel.NewGather(o.Limit, state.HiddenKey{Due: o.Until, At: math.MaxUint64})
 	o.StoredUntil = cmp.Or(o.StoredUntil, math.MaxInt64)
-	err := t.machine.eachHidden(ctx, t.reads.sequenceAt(o.StoredAfter.Index()), after, func(r *index.Hidden) bool {
+	err := t.machine.eachHidden(ctx, t.reads.SegmentAt(o.StoredAfter.Index()), after, func(r *index.Hidden) bool {
 		if at := message.Position(r.At); at <= o.StoredAfter || at > o.StoredUntil {
 			return g.Wants(r)
 		}
 		_, inQueue := wanted[r.Queue]
 		otherID := o.IDHash != nil && r.IDHash != *o.IDHash
-		if !inQueue || otherID || !t.machine.isPending(r.Key()) {
+		if !inQueue || otherID || !t.machine.Delayed(r.Key()) {
 			return g.Wants(r)
 		}
 		return g.Add(r)
@@ -88,7 +88,7 @@ func (t *Timers) List(ctx context.Context, o DelayedOptions) ([]Delayed, error) 
 
 func (d *Delayed) key() state.HiddenKey { return state.HiddenKey{Due: d.Due, At: uint64(d.Position)} }
 
-func (m *machine) isPending(k state.HiddenKey) bool {
+func (m *machine) Delayed(k state.HiddenKey) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.state.Scheduled.Waits(k)
@@ -140,20 +140,7 @@ func (t *Timers) DeliveredUntil() int64 { return t.machine.timerFloor().Due }
 // Read reads a batch that List returned. Its BaseOffset is -1. Errors: ErrNotFound if the batch was delivered
 // and then deleted, ErrCorrupt.
 func (t *Timers) Read(ctx context.Context, d Delayed) (Found, error) {
-	v, err := t.machine.view(d.Queue)
-	if err != nil {
-		return Found{}, err
-	}
-	leaf, ok := t.machine.index.LeafAt(d.Position.Index())
-	if !ok || v.id != d.row.Queue {
-		return Found{}, fmt.Errorf("delayed batch %s: %w", d.Position, ErrNotFound)
-	}
-	p := batchLocation{leaf: leaf, sequence: leaf.Sequence(), Entry: index.Entry{
-		Base: -1, Count: d.Records, Offset: d.row.Offset, Size: d.Bytes, Index: d.Position.Index(),
-		Ordinal: d.Position.Ordinal(),
-		MaxTime: d.Due, Tag: d.row.Tag, HasTag: d.row.HasTag,
-	}}
-	return t.reads.load(ctx, &v, p)
+	return t.reads.ReadDelayed(ctx, d.Queue, d.row)
 }
 
 // RecallOutcome is the result of recalling a delayed batch.

@@ -84,7 +84,7 @@ func (d *deliveries) add(to deliveryKey, holds func() map[message.TopicID]bool) 
 // localTopics returns the topics that have queues in this shard.
 func (s *Stats) localTopics() map[message.TopicID]bool {
 	topics := map[message.TopicID]bool{}
-	for _, q := range s.machine.queueKeys() {
+	for _, q := range s.machine.QueueKeys() {
 		topics[q.Topic] = true
 	}
 	return topics

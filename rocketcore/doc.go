@@ -20,8 +20,8 @@
 //	defer cancel()
 //
 // The shard's commands are defined in internal/state, one per file; machine.go applies them. The operations are in
-// open.go, append.go, read.go, acquire.go (leasing records to group members), locate.go (lookup by position),
-// locate_time.go (by time and term), locate_key.go, wait.go and offsets.go. Package
+// open.go, append.go, read.go, acquire.go (leasing records to group members), wait.go and offsets.go. Package
+// internal/read serves reads and searches, internal/cleaner compacts queues, internal/tiering uploads them,
 // internal/keyindex maps keys to batches, and internal/reclaim frees the disk space of data that is no longer needed.
 //
 // Package offline inspects, verifies and repairs the files of a stopped shard.

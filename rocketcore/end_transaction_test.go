@@ -102,7 +102,7 @@ func TestTransactionInCoordinatorShard(t *testing.T) {
 		end := TransactionEnd{
 			ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: int32(term), Commit: true, Bumped: true,
 		}
-		entries := func() uint64 { return s.machine.appliedIndex() }
+		entries := func() uint64 { return s.machine.Progress().Applied }
 
 		before := entries()
 		decide(term, "has the queue")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/internal/tiered"
 )
@@ -17,7 +18,7 @@ var (
 	// ErrOffsetOutOfRange means that an offset is below the queue's start or above its end.
 	ErrOffsetOutOfRange = state.ErrOffsetOutOfRange
 	// ErrNotFound means that no retained record has the position.
-	ErrNotFound = errors.New("no record found at this position")
+	ErrNotFound = read.ErrNotFound
 	// ErrOutOfOrderSequence means that an idempotent producer's batch does not follow its last one. The batch was not
 	// stored.
 	ErrOutOfOrderSequence = state.ErrOutOfOrderSequence
@@ -44,7 +45,7 @@ var (
 	// ErrBusy means that the shard had no capacity within the maximum wait time. Nothing was stored.
 	ErrBusy = state.ErrBusy
 	// ErrClosed means that the store is closed. Nothing was stored.
-	ErrClosed = errors.New("the store is closed")
+	ErrClosed = state.ErrClosed
 	// ErrNotLeader means that another replica leads the shard. Nothing was stored.
 	ErrNotLeader = state.ErrNotLeader
 	// ErrSlotMoved means that the coordinator slot of a group or record is moving, or has left the shard. The state
@@ -98,10 +99,10 @@ var (
 	ErrUndecodable = state.ErrUndecodable
 	// ErrUndecodableBatch means that the records of a stored batch can never be decoded: they are malformed or
 	// decompress beyond message.DefaultLimits. Readers that need records skip the batch.
-	ErrUndecodableBatch = errors.New("the batch cannot be decoded")
+	ErrUndecodableBatch = read.ErrUndecodableBatch
 	// ErrRemote means that records in the object store cannot be read: it is unavailable or not configured, or an
 	// object is missing or corrupt.
-	ErrRemote = errors.New("cannot read remote data")
+	ErrRemote = read.ErrRemote
 	// ErrLoading means that remote data is being downloaded; see ReadOptions.Loaded.
 	ErrLoading = tiered.ErrLoading
 	// ErrFailed means that the shard's replica has stopped after a disk failure or a violated invariant.

@@ -423,7 +423,7 @@ func (w *transactionModel) shown(s *Store, r *ReadResult, from message.Offset) m
 	out, aborted, left := map[message.Offset]bool{}, map[int64]bool{}, r.Aborted
 	for i := range r.Batches {
 		f := &r.Batches[i]
-		id, transactional := f.producer()
+		id, transactional := f.Producer()
 		for ; len(left) > 0 && left[0].First < f.End(); left = left[1:] {
 			aborted[left[0].Producer] = true
 		}
@@ -435,7 +435,7 @@ func (w *transactionModel) shown(s *Store, r *ReadResult, from message.Offset) m
 			continue
 		}
 		err := s.Decoder().EachRecord(context.Background(), f, from, func(record *message.Record, _ bool) bool {
-			offset := f.offset(record)
+			offset := f.OffsetOf(record)
 			if e := &w.written[f.Queue][offset]; string(record.Key) != e.key ||
 				string(record.Value[:len(e.value)+1]) != e.value+" " {
 				w.t.Fatalf("offset %d is %q %q, want %+v", offset, record.Key, record.Value, e)

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/duolog/duolog/raftlog"
-	"github.com/duolog/duolog/rocketcore/internal/index"
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -37,12 +37,12 @@ const maxInSyncLag = 100
 // advanced first. It returns none if this replica is not the leader.
 func (s *Store) Holders(q message.Queue, below message.Offset) (holders []uint64, err error) {
 	var last raftlog.Index // entry of the last batch below the offset
-	err = s.withView(q, func(v *view) error {
+	err = s.reads.WithView(q, func(v *read.View) error {
 		last = 0
-		if below <= v.start {
+		if below <= v.Start {
 			return nil
 		}
-		p, found, err := s.firstEntry(v, below-1, nil, func(*index.Entry) bool { return true })
+		p, found, err := s.reads.EntryAt(v, below-1)
 		if err == nil && found {
 			last = raftlog.Index(p.Index)
 		}

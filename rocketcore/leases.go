@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/duolog/duolog/internal/worktime"
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -16,7 +17,7 @@ type Leases struct {
 	machine   *machine
 	log       *commitLog
 	admission *admission
-	reads     *Store
+	reads     *read.Reader
 	decoder   *Decoder
 
 	// The fields below are not replicated.

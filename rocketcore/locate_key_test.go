@@ -174,7 +174,7 @@ func TestFindByTime(t *testing.T) {
 // settleKeys waits until the keys of all applied entries are indexed.
 func (s *Store) settleKeys(t testing.TB) {
 	t.Helper()
-	if err := s.keys.CatchUp(testContext(t), s.machine.appliedIndex()); err != nil {
+	if err := s.keys.CatchUp(testContext(t), s.machine.Progress().Applied); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/duolog/duolog/rocketcore/internal/keyindex"
 	"github.com/duolog/duolog/rocketcore/internal/reclaim"
 	"github.com/duolog/duolog/rocketcore/internal/state"
+	"github.com/duolog/duolog/rocketcore/internal/tiering"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -33,7 +34,7 @@ type machine struct {
 	scheduled func(*index.Hidden)
 	space     reclaim.Feed  // reports freed space
 	keys      keyindex.Feed // notifies the key index
-	uploads   uploadFeed
+	uploads   tiering.Feed
 	covered   uint64 // the checkpoint's index: entries above it were applied since Restore
 	keyed     uint64 // no later entry added records with keys to a queue
 	// delayedIn and delayedOut count the delayed batches stored and delivered since the machine was created.
@@ -96,7 +97,7 @@ func (m *machine) apply(e *raftlog.Entry, results []any) (woken []*waiter) {
 	m.space.Freed(effects.Freed, effects.MayReclaim)
 	m.delayedIn += int64(len(effects.Scheduled))
 	m.delayedOut += int64(effects.Delivered)
-	m.uploads.stored(effects.Bytes)
+	m.uploads.Stored(effects.Bytes)
 	m.counters.applied(effects)
 	m.show(m.sizes())
 	if effects.Keyed {
@@ -143,22 +144,8 @@ func (m *machine) Hash() uint64 {
 	return m.state.Hash()
 }
 
-// appliedIndex is the last entry that was applied.
-func (m *machine) appliedIndex() uint64 {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.state.Applied
-}
-
-// leaderships returns the leader history in the state.
-func (m *machine) leaderships() state.Leaderships {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.state.Leaderships
-}
-
-// queueKeys lists the queues, in no order.
-func (m *machine) queueKeys() []message.Queue {
+// QueueKeys lists the queues, in no order.
+func (m *machine) QueueKeys() []message.Queue {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	keys := make([]message.Queue, 0, m.state.Queues.Len())
@@ -246,15 +233,15 @@ func (m *machine) openFiles() error {
 	return nil
 }
 
-// openedFiles returns the files of compacted queues.
-func (m *machine) openedFiles() *compacted.Set {
+// CompactedFiles returns the files of compacted queues.
+func (m *machine) CompactedFiles() *compacted.Set {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.files
 }
 
-// queuesByID returns the queues by ID, and the ID of the next queue.
-func (m *machine) queuesByID() (byID map[uint64]message.Queue, next uint64) {
+// QueuesByID returns the queues by ID, and the ID of the next queue.
+func (m *machine) QueuesByID() (byID map[uint64]message.Queue, next uint64) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.state.Queues.ByID(), m.state.NextQueue

@@ -135,12 +135,12 @@ func TestMachinesAgree(t *testing.T) {
 				commands := make([]raftlog.Command, 1+r.IntN(3))
 				for i := range commands {
 					commands[i] = randomCommand(r, func(q message.Queue) state.NewStart {
-						v, err := s.shadow.machine.view(q)
+						v, err := s.shadow.machine.View(q)
 						if err != nil {
 							return state.NewStart{Queue: q, Start: 1}
 						}
-						to := v.start + message.Offset(r.Int64N(int64(v.end-v.start)+1))
-						before, _ := s.shadow.bytesBefore(t.Context(), &v, to)
+						to := v.Start + message.Offset(r.Int64N(int64(v.End-v.Start)+1))
+						before, _ := s.shadow.reads.BytesBefore(t.Context(), &v, to)
 						return state.NewStart{Queue: q, Start: to, Bytes: before}
 					})
 				}

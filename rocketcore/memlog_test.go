@@ -13,6 +13,7 @@ import (
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/index"
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -152,6 +153,7 @@ func machineStore(t testing.TB, fs vfs.FS, log *memLog, c *memCheckpoint) *Store
 	if err := s.attach(log); err != nil {
 		t.Fatal(err)
 	}
+	s.search = read.NewSearch(s.reads, nil, fromLog)
 	return s
 }
 
@@ -255,3 +257,5 @@ func (m *machine) dump() string {
 	}
 	return b.String()
 }
+
+func (l *memLog) ReportCorruption(_ string, err error) error { return err }

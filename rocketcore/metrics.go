@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/duolog/duolog/internal/metrics"
-	"github.com/duolog/duolog/rocketcore/internal/cleaner"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 )
 
@@ -13,8 +12,6 @@ import (
 type counters struct {
 	entries, batches, records, bytes, duplicates, rejected metrics.Counter // updated by apply
 	queues                                                 metrics.Gauge
-	reads, readBytes, corrupt                              metrics.Counter
-	decodeHits, decodeMisses, undecodable                  metrics.Counter
 	slowed, retained                                       metrics.Counter
 	pending                                                metrics.Gauge
 	scheduled, fired, recalled                             metrics.Counter
@@ -24,13 +21,8 @@ type counters struct {
 	decided                                                map[state.Outcome]metrics.Counter
 	open                                                   metrics.Gauge
 	committed, aborted                                     metrics.Counter
-	finds, findReads                                       metrics.Counter
 	leases                                                 metrics.Gauge
 	acquired, redelivered, accepted                        metrics.Counter
-	compactions, compactionFailures                        metrics.Counter
-	compactionRead, compactionKept                         metrics.Counter
-	compactionTime                                         metrics.Histogram
-	compactionLast                                         metrics.Gauge
 }
 
 func newCounters(r *metrics.Registry) *counters {
@@ -48,32 +40,18 @@ func newCounters(r *metrics.Registry) *counters {
 			state.OutcomeCommit: outcomes.With("commit"), state.OutcomeRollback: outcomes.With("rollback"),
 			state.OutcomeDiscard: outcomes.With("discard"),
 		},
-		compactions:        r.Counter("duolog_compaction_rounds_total", "Completed queue compactions."),
-		compactionFailures: r.Counter("duolog_compaction_failures_total", "Failed queue compactions."),
-		compactionRead:     r.Counter("duolog_compaction_read_bytes_total", "Bytes of batches read by compaction."),
-		compactionKept:     r.Counter("duolog_compaction_kept_bytes_total", "Bytes of batches retained by compaction."),
-		compactionTime: r.Histogram("duolog_compaction_seconds", "Duration of a queue compaction.",
-			[]float64{.01, .1, 1, 10, 60, 300, 1800, 7200}),
-		compactionLast: r.Gauge("duolog_compaction_last_timestamp_seconds", "Log time of the last queue compaction."),
-		entries:        r.Counter("duolog_core_entries_total", "Log entries with commands that were applied."),
-		batches:        r.Counter("duolog_core_batches_total", "Batches that were stored."),
-		records:        r.Counter("duolog_core_records_total", "Records that were stored."),
-		bytes:          r.Counter("duolog_core_bytes_total", "Bytes of append commands that were stored."),
-		duplicates:     r.Counter("duolog_core_duplicates_total", "Duplicate batches from idempotent producers."),
-		rejected:       r.Counter("duolog_core_refused_total", "Batches rejected when applied, including duplicates."),
-		queues:         r.Gauge("duolog_core_queues", "Queues that the shards of this node hold."),
-		reads:          r.Counter("duolog_core_reads_total", "Reads of log files to fetch batches."),
-		readBytes: r.Counter("duolog_core_read_bytes_total",
-			"Bytes read from log files to fetch batches, including gaps between batches."),
-		corrupt:      r.Counter("duolog_core_corrupt_total", "Batches that failed an integrity check when read."),
-		decodeHits:   r.Counter("duolog_core_decoded_hits_total", "Hits in the cache of decoded batches."),
-		decodeMisses: r.Counter("duolog_core_decoded_misses_total", "Misses in the cache of decoded batches."),
-		undecodable:  r.Counter("duolog_core_undecodable_total", "Reads that skipped an undecodable batch."),
-		slowed:       r.Counter("duolog_core_slowed_total", "Proposals that waited for capacity in the log."),
-		pending:      r.Gauge("duolog_timer_pending", "Delayed batches that are not due yet."),
-		scheduled:    r.Counter("duolog_timer_parked_total", "Delayed batches that were stored."),
-		fired:        r.Counter("duolog_timer_fired_total", "Delayed batches that were delivered."),
-		recalled:     r.Counter("duolog_timer_recalled_total", "Delayed batches that were recalled."),
+		entries:    r.Counter("duolog_core_entries_total", "Log entries with commands that were applied."),
+		batches:    r.Counter("duolog_core_batches_total", "Batches that were stored."),
+		records:    r.Counter("duolog_core_records_total", "Records that were stored."),
+		bytes:      r.Counter("duolog_core_bytes_total", "Bytes of append commands that were stored."),
+		duplicates: r.Counter("duolog_core_duplicates_total", "Duplicate batches from idempotent producers."),
+		rejected:   r.Counter("duolog_core_refused_total", "Batches rejected when applied, including duplicates."),
+		queues:     r.Gauge("duolog_core_queues", "Queues that the shards of this node hold."),
+		slowed:     r.Counter("duolog_core_slowed_total", "Proposals that waited for capacity in the log."),
+		pending:    r.Gauge("duolog_timer_pending", "Delayed batches that are not due yet."),
+		scheduled:  r.Counter("duolog_timer_parked_total", "Delayed batches that were stored."),
+		fired:      r.Counter("duolog_timer_fired_total", "Delayed batches that were delivered."),
+		recalled:   r.Counter("duolog_timer_recalled_total", "Delayed batches that were recalled."),
 		lateness: r.Histogram("duolog_timer_lateness_seconds",
 			"How long after its due time a delayed batch became visible.",
 			[]float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 60}),
@@ -82,9 +60,7 @@ func newCounters(r *metrics.Registry) *counters {
 		acquired: r.Counter("duolog_lease_lent_total", "Records acquired by group members, including redeliveries."),
 		redelivered: r.Counter("duolog_lease_lent_again_total",
 			"Records acquired again after an unacknowledged delivery."),
-		accepted:  r.Counter("duolog_lease_accepted_total", "Acquired records that consumers acknowledged."),
-		finds:     r.Counter("duolog_core_finds_total", "Searches for records by key or unique ID."),
-		findReads: r.Counter("duolog_core_find_batch_reads_total", "Batches that searches read from the log."),
+		accepted: r.Counter("duolog_lease_accepted_total", "Acquired records that consumers acknowledged."),
 	}
 }
 
@@ -155,13 +131,4 @@ func (s *Stats) AppendTimes() AppendTimes {
 		t.Counts[i] = s.appendTimes.counts[i].Load()
 	}
 	return t
-}
-
-// compacted counts a completed compaction.
-func (c *counters) compacted(r *cleaner.Round, took time.Duration, nowMs int64) {
-	c.compactions.Inc()
-	c.compactionRead.Add(float64(r.Read.Bytes))
-	c.compactionKept.Add(float64(r.Kept.Bytes))
-	c.compactionTime.Observe(took.Seconds())
-	c.compactionLast.Set(float64(nowMs) / 1000)
 }

@@ -303,6 +303,6 @@ func (w *MirrorWriter) Wait(ctx context.Context) error {
 // Epochs returns the leader epochs of the records that a queue has copied from another log, and the offset at
 // which these records end.
 func (ms *Mirrors) Epochs(q message.Queue) ([]EpochStart, message.Offset) {
-	v, _ := ms.machine.view(q) // an unknown queue has none
-	return slices.Clone(v.epochs), v.mirrored
+	v, _ := ms.machine.View(q) // an unknown queue has none
+	return slices.Clone(v.Epochs), v.Mirrored
 }

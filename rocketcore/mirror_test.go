@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
 	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -101,7 +102,7 @@ func TestMirrorKeepsOffsets(t *testing.T) {
 
 		first, _ := s.Search().MirroredEpoch(q, 0)
 		last, _ := s.Search().MirroredEpoch(q, 99)
-		if first.End != mirrorStart+50*8+51*700_000 || last != (EpochEnd{5, w.End(), w.End()}) {
+		if first.End != mirrorStart+50*8+51*700_000 || last != (read.EpochEnd{5, w.End(), w.End()}) {
 			t.Errorf("the first epoch is %+v, the last %+v", first, last)
 		}
 

@@ -3,7 +3,6 @@ package rocketcore
 import (
 	"context"
 	"fmt"
-	"sort"
 
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/state"
@@ -128,14 +127,6 @@ const departBytes = 256 << 10
 
 // EpochStart is the first offset of a leader epoch.
 type EpochStart = state.EpochStart
-
-// epochAt returns the leader epoch of a copied record, or -1.
-func (v *view) epochAt(offset message.Offset) int32 {
-	if next := sort.Search(len(v.epochs), func(i int) bool { return v.epochs[i].Start > offset }); next > 0 {
-		return v.epochs[next-1].Epoch
-	}
-	return -1
-}
 
 // AdoptEpochs records the source's leader epochs for the ranges that an incoming queue adopts next.
 func (ms *Moves) AdoptEpochs(ctx context.Context, q message.Queue, incoming QueueMove, epochs []EpochStart) error {

@@ -9,9 +9,6 @@ import (
 	"path"
 	"sync"
 	"sync/atomic"
-	"time"
-
-	"golang.org/x/sync/semaphore"
 
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/notify"
@@ -20,6 +17,7 @@ import (
 	"github.com/duolog/duolog/raftlog/recovery"
 	"github.com/duolog/duolog/rocketcore/internal/index"
 	"github.com/duolog/duolog/rocketcore/internal/keyindex"
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/internal/reclaim"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -72,17 +70,11 @@ type Store struct {
 	machine       *machine
 	log           *raftlog.Log
 	reader        logReader // the log, for reads and index rebuilds
-	decoded       *decodeCache
-	decoding      *semaphore.Weighted // bytes
-	// decodingLarge is held while iterating over a batch that is too large for the decoded cache.
-	decodingLarge chan struct{}
+	reads         *read.Reader
 	counters      *counters
-	compaction    compaction
-	tiering       tiering
-	checks        objectChecks
-	erasure       erasure
 	keys          *keyindex.Index
 	reclaimer     *reclaim.Reclaimer
+	eraser        *reclaim.Eraser
 
 	commitLog *commitLog
 	admission *admission
@@ -99,7 +91,12 @@ type Store struct {
 	moves        *Moves
 	mirrors      *Mirrors
 	stats        *Stats
-	space        *Space // nil until the log is open
+	decoder      *Decoder
+	tiers        *Tiers
+	// These are nil until the log is open.
+	space     *Space
+	search    *Search
+	compactor *Compactor
 
 	ctx   context.Context
 	stop  context.CancelCauseFunc
@@ -125,21 +122,12 @@ func Open(cfg Config) (*Store, error) {
 
 // newStore returns a store that is not started yet.
 func newStore(cfg Config) *Store {
-	s := &Store{
-		cfg: cfg, options: cfg.Options, logger: cfg.Logger,
-		decoded: newDecodeCache(cfg.Options.DecodeCacheBytes), decoding: semaphore.NewWeighted(cfg.Options.DecodeBytes),
-		decodingLarge: make(chan struct{}, 1), limitsChanged: notify.NewSignal(),
-	}
+	s := &Store{cfg: cfg, options: cfg.Options, logger: cfg.Logger, limitsChanged: notify.NewSignal()}
 	s.limits.Store(cfg.Options.limits())
 	s.counters = newCounters(cfg.Metrics)
 	s.machine = newMachine(s.counters, &cfg)
-	s.compaction.init(cfg.Cleaner)
-	s.tiering.wake, s.tiering.uploading = notify.NewSignal(), map[string]uint64{}
-	s.tiering.verified = map[string]time.Time{}
-	s.checks.init()
-	if cfg.Tier.Tier != nil {
-		s.machine.uploads = uploadFeed{wake: s.tiering.wake, every: cfg.Tier.options.ObjectBytes / 2}
-	}
+	s.decoder = read.NewDecoder(cfg.Options.DecodeCacheBytes, cfg.Options.DecodeBytes, cfg.Metrics, cfg.Logger)
+	s.reads = s.newReader()
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	s.newSubjects()
 	return s
@@ -154,20 +142,22 @@ func (s *Store) newSubjects() {
 		log: log, limits: &s.limits, commandBytes: options.Log.CommandBytes, disk: options.Log.Space,
 		checkDisk: s.cfg.Disk, policy: s.cfg.Retention,
 	}
+	s.queues = &Queues{machine: m, log: log, reads: s.reads, producerExpiry: options.ProducerExpiry}
+	s.tiers = s.newTiers()
+	m.uploads = s.tiers.NewFeed()
 	s.retention = &retention{
-		machine: m, log: log, reads: s, policy: s.cfg.Retention, discardRemote: s.discardRemote,
+		machine: m, log: log, reads: s.reads, policy: s.cfg.Retention, discardRemote: s.tiers.DiscardRemote,
 		trimmed: s.counters.retained, wake: notify.NewSignal(),
 	}
 	s.stats = &Stats{machine: m}
-	s.queues = &Queues{machine: m, log: log, reads: s, producerExpiry: options.ProducerExpiry}
-	s.leases = &Leases{machine: m, log: log, admission: s.admission, reads: s, decoder: s.Decoder()}
+	s.leases = &Leases{machine: m, log: log, admission: s.admission, reads: s.reads, decoder: s.decoder}
 	s.timers = &Timers{
-		machine: m, log: log, reads: s, options: options, logger: s.logger, lateness: s.counters.lateness,
+		machine: m, log: log, reads: s.reads, options: options, logger: s.logger, lateness: s.counters.lateness,
 		ctx: s.ctx, tasks: &s.tasks,
 	}
 	s.timers.init()
 	s.halfMessages = &HalfMessages{
-		machine: m, log: log, admission: s.admission, reads: s, stats: s.stats, limits: &s.limits,
+		machine: m, log: log, admission: s.admission, reads: s.reads, stats: s.stats, limits: &s.limits,
 	}
 	deferred := newDeferredCommits()
 	s.offsets = &Offsets{
@@ -207,6 +197,7 @@ func (s *Store) open() error {
 	if err := s.openKeys(); err != nil {
 		return err
 	}
+	s.search = read.NewSearch(s.reads, s.keys, fromLog)
 	s.reclaimer = reclaim.New(reclaim.Config{
 		Log: s.log, Index: s.machine.index, Keys: s.keys, State: func() *state.State {
 			return s.machine.state
@@ -218,23 +209,27 @@ func (s *Store) open() error {
 	s.space = &Space{
 		machine: s.machine, log: s.commitLog, retention: s.retention, reclaimer: s.reclaimer, disk: s.options.Log.Space,
 		hurry: func() {
-			s.tiering.wake.Notify()
-			s.compaction.hurry()
+			s.tiers.Hurry()
+			s.compactor.Hurry()
 		},
 	}
-	if err := s.dropFiles(); err != nil {
+	s.eraser = reclaim.NewEraser(s.reclaimer, reclaim.EraserConfig{
+		Delay: s.options.EraseDelay, Dead: s.space.deadBytes, DeadInClosed: s.space.Dropped, Logger: s.logger,
+	})
+	s.compactor = s.newCompactor()
+	if err := s.compactor.DropFiles(); err != nil {
 		return err
 	}
 	s.task(s.housekeepingLoop)
-	s.task(s.compactLoop)
+	s.task(func() { s.compactor.Run(s.ctx) })
 	s.task(func() { s.keys.Follow(s.ctx) })
 	s.task(func() { s.offsets.flushLoop(s.ctx) })
 	if s.cfg.Tier.Tier != nil {
-		s.task(func() { s.Lead(s.ctx, s.runUploads) })
-		s.task(s.checkLoop)
+		s.task(func() { s.Lead(s.ctx, s.tiers.RunUploads) })
+		s.task(func() { s.tiers.RunChecks(s.ctx) })
 	}
 	if s.options.EraseDelay > 0 {
-		s.task(s.eraseLoop)
+		s.task(func() { s.eraser.Run(s.ctx) })
 	}
 	s.task(func() { s.Lead(s.ctx, s.timers.run) })
 	return nil
@@ -261,6 +256,7 @@ func (s *Store) openIndex() error {
 // attach connects the state machine to its log.
 func (s *Store) attach(log logReader) error {
 	s.reader = log
+	s.reads.Attach(s.machine.index, log)
 	s.machine.mu.Lock()
 	defer s.machine.mu.Unlock()
 	s.machine.log = log

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -15,7 +16,7 @@ import (
 type Queues struct {
 	machine        *machine
 	log            *commitLog
-	reads          *Store
+	reads          *read.Reader
 	producerExpiry time.Duration
 }
 
@@ -103,7 +104,7 @@ func (qs *Queues) TrimAll(ctx context.Context, wanted []TrimRequest) []TrimResul
 func (qs *Queues) planTrim(
 	ctx context.Context, w TrimRequest, start *message.Offset,
 ) (t state.NewStart, ok bool, err error) {
-	err = qs.reads.withView(w.Queue, func(v *view) (err error) {
+	err = qs.reads.WithView(w.Queue, func(v *read.View) (err error) {
 		t, ok, err = qs.planTrimOf(ctx, v, w, start)
 		return err
 	})
@@ -111,17 +112,17 @@ func (qs *Queues) planTrim(
 }
 
 func (qs *Queues) planTrimOf(
-	ctx context.Context, v *view, w TrimRequest, start *message.Offset,
+	ctx context.Context, v *read.View, w TrimRequest, start *message.Offset,
 ) (state.NewStart, bool, error) {
-	*start = v.start
-	if w.To > v.end || w.To < 0 {
-		return state.NewStart{}, false, fmt.Errorf("trim queue %s, which ends at %d, to %d: %w", w.Queue, v.end, w.To,
+	*start = v.Start
+	if w.To > v.End || w.To < 0 {
+		return state.NewStart{}, false, fmt.Errorf("trim queue %s, which ends at %d, to %d: %w", w.Queue, v.End, w.To,
 			ErrOffsetOutOfRange)
 	}
-	if w.To <= v.start {
+	if w.To <= v.Start {
 		return state.NewStart{}, false, nil
 	}
-	before, err := qs.reads.bytesBefore(ctx, v, w.To)
+	before, err := qs.reads.BytesBefore(ctx, v, w.To)
 	if err != nil {
 		return state.NewStart{}, false, fmt.Errorf("trim queue %s: %w", w.Queue, err)
 	}
@@ -130,7 +131,7 @@ func (qs *Queues) planTrimOf(
 
 // List lists the queues that the shard holds, in order of topic id and number.
 func (qs *Queues) List() []message.Queue {
-	keys := qs.machine.queueKeys()
+	keys := qs.machine.QueueKeys()
 	slices.SortFunc(keys, message.Queue.Compare)
 	return keys
 }
@@ -149,8 +150,8 @@ type Bounds struct {
 
 // Bounds returns a queue's bounds as applied on this replica. For a linearizable result, call Barrier first.
 func (s *Store) Bounds(q message.Queue) (Bounds, error) {
-	v, err := s.machine.view(q)
-	return Bounds{Start: v.start, End: v.end, Stable: v.stable, MaxTime: v.maxTime, Bytes: v.kept, Written: v.total},
+	v, err := s.machine.View(q)
+	return Bounds{Start: v.Start, End: v.End, Stable: v.Stable, MaxTime: v.MaxTime, Bytes: v.Kept, Written: v.Total},
 		err
 }
 

@@ -1,24 +1,20 @@
 package rocketcore
 
 import (
-	"context"
 	"fmt"
 	"math"
 
 	"github.com/duolog/duolog/internal/sealed"
 	"github.com/duolog/duolog/raftlog"
 	"github.com/duolog/duolog/rocketcore/internal/index"
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
 // logReader is the engine's read interface to its log.
 type logReader interface {
-	ReadAt(ctx context.Context, p raftlog.Location, off int, buf []byte) error
-	ReadEntry(ctx context.Context, i raftlog.Index) (raftlog.Entry, error)
-	ScanTo(from, to raftlog.Index, fn func(*raftlog.Entry) error) error
-	Segments() []raftlog.SegmentInfo
-	SegmentFile(sequence uint64) string
+	read.Log
 	Files() *sealed.Dir
 }
 

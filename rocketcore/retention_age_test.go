@@ -111,7 +111,7 @@ func TestRetentionByAge(t *testing.T) {
 					t.Errorf("%s: after %d days the queue has %d to %d, want it to begin at %d; %v", c.name, days,
 						b.Start, b.End, c.wants[stage], err)
 				}
-				if v, err := s.machine.view(queues[i]); err != nil || v.start < v.end && v.expiry == 0 {
+				if v, err := s.machine.View(queues[i]); err != nil || v.Start < v.End && v.Expiry == 0 {
 					t.Errorf("%s: after %d days every round looks into the index; %v", c.name, days, err)
 				}
 			}

@@ -178,8 +178,8 @@ func (s *script) command(w []string) raftlog.Command {
 	case "trim":
 		q, to := s.queue(w[1]), message.Offset(s.number(w[2]))
 		t := state.NewStart{Queue: q, Start: to}
-		if v, err := s.store.machine.view(q); err == nil {
-			t.Bytes, _ = s.store.bytesBefore(context.Background(), &v, to)
+		if v, err := s.store.machine.View(q); err == nil {
+			t.Bytes, _ = s.store.reads.BytesBefore(context.Background(), &v, to)
 		}
 		return state.Propose(&state.Trim{Starts: []state.NewStart{t}})
 	case "commit":

@@ -121,3 +121,12 @@ func (m *machine) retainedBytes() (sum int64) {
 	}
 	return sum
 }
+
+// deadBytes estimates the bytes of deleted records in the whole log.
+func (s *Space) deadBytes() int64 { return max(s.LogBytes()-s.machine.retainedBytes(), 0) }
+
+// ErasureStatus describes the deleted records that are still in a replica's log.
+type ErasureStatus = reclaim.ErasureStatus
+
+// ErasureStatus returns the state of erasure on this replica.
+func (s *Store) ErasureStatus() ErasureStatus { return s.eraser.Status() }

@@ -12,6 +12,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/internal/vfs"
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/internal/tiered"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -151,12 +152,12 @@ func TestUnreadableObjectIsError(t *testing.T) {
 		ranges, _ := s.Tiers().Ranges(q)
 		r, data := ranges[0], w.bucket.Objects()[ranges[0].Object]
 		reads := func() error {
-			s.cfg.Tier.cache.Close()
-			s.cfg.Tier.cache = tiered.NewCache(w.options.Store, 1<<20, nil)
-			_, read := s.Read(w.Context(), q, 0, ReadOptions{MinOne: true})
+			s.cfg.Tier.Tier.Cache.Close()
+			s.cfg.Tier.Tier.Cache = tiered.NewCache(w.options.Store, 1<<20, nil)
+			_, fetch := s.Read(w.Context(), q, 0, ReadOptions{MinOne: true})
 			_, _, lookup := s.Search().Lookup(w.Context(), at.Position)
 			_, find := s.Search().FindByKey(w.Context(), q.Topic, "k", FindOptions{})
-			return errors.Join(read, lookup, find)
+			return errors.Join(fetch, lookup, find)
 		}
 		must.OK(w, reads())
 		for i := r.At; i < r.PositionsAt+int64(r.PositionBytes); i++ {
@@ -173,7 +174,7 @@ func TestUnreadableObjectIsError(t *testing.T) {
 		}
 		closeStore(w, s)
 		s = openStore(w, testConfig(fs))
-		if _, err := s.Read(w.Context(), q, 0, ReadOptions{MinOne: true}); !errors.Is(err, errNoStore) {
+		if _, err := s.Read(w.Context(), q, 0, ReadOptions{MinOne: true}); !errors.Is(err, read.ErrNoStore) {
 			w.Errorf("without a store: %v", err)
 		}
 	})
@@ -269,8 +270,8 @@ func TestRemoteReadsAreBounded(t *testing.T) {
 			for i, q := range queues {
 				got, err := s.Read(w.Context(), q, next[i], ReadOptions{MaxBytes: 2500, Loaded: loaded})
 				if err != nil && !errors.Is(err, ErrLoading) || len(got.Batches) > 2 ||
-					s.cfg.Tier.cache.Bytes() > w.options.CacheBytes {
-					w.Fatalf("%d batches, %d cached bytes: %v", len(got.Batches), s.cfg.Tier.cache.Bytes(), err)
+					s.cfg.Tier.Tier.Cache.Bytes() > w.options.CacheBytes {
+					w.Fatalf("%d batches, %d cached bytes: %v", len(got.Batches), s.cfg.Tier.Tier.Cache.Bytes(), err)
 				}
 				next[i], left = got.Next, left-len(got.Batches)
 			}

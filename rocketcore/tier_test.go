@@ -478,7 +478,7 @@ func TestFormerlyCompactedQueueIsTiered(t *testing.T) {
 		w.offload(s)
 		must.OK(w, s.Compactor().Compact(w.Context()))
 		got := readVersions(w, s, q, 0, ReadOptions{MaxBytes: 1 << 20, MinOne: true})
-		if files := s.machine.openedFiles().Queues(); !slices.Equal(got, want) || len(files) > 0 {
+		if files := s.machine.CompactedFiles().Queues(); !slices.Equal(got, want) || len(files) > 0 {
 			w.Errorf("read %v, want %v; queues with files: %v", got, want, files)
 		}
 		if _, _, err := s.Search().Lookup(w.Context(), at[0].Position); !errors.Is(err, ErrNotFound) {

@@ -11,6 +11,7 @@ import (
 	"github.com/duolog/duolog/internal/metrics"
 	"github.com/duolog/duolog/internal/notify"
 	"github.com/duolog/duolog/raftlog"
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/internal/wheel"
 	"github.com/duolog/duolog/rocketcore/message"
@@ -22,7 +23,7 @@ import (
 type Timers struct {
 	machine  *machine
 	log      *commitLog
-	reads    *Store
+	reads    *read.Reader
 	options  *Options
 	logger   *slog.Logger
 	lateness metrics.Histogram

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/duolog/duolog/rocketcore/internal/index"
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
@@ -18,7 +18,7 @@ type HalfMessages struct {
 	machine   *machine
 	log       *commitLog
 	admission *admission
-	reads     *Store
+	reads     *read.Reader
 	stats     *Stats
 	limits    *atomic.Pointer[Limits]
 }
@@ -121,31 +121,7 @@ func (hs *HalfMessages) Count() int {
 
 // Read reads the batch of an undecided transactional message. Its BaseOffset is -1.
 func (hs *HalfMessages) Read(ctx context.Context, h PreparedMessage) (Found, error) {
-	v, err := hs.machine.view(h.Key)
-	if err == nil && v.id != h.Queue {
-		err = fmt.Errorf("queue %s: %w", h.Key, ErrUnknownQueue)
-	}
-	if err != nil {
-		return Found{}, err
-	}
-	leaf, ok := hs.machine.index.LeafAt(h.Position.Index())
-	if !ok {
-		return Found{}, fmt.Errorf("the segment of the transactional message at %s: %w", h.Position, ErrCorrupt)
-	}
-	p := batchLocation{leaf: leaf, Entry: index.Entry{
-		Base: -1, Count: int(h.Count), Size: int(h.Size), Index: h.Position.Index(), Ordinal: h.Position.Ordinal(),
-		MaxTime: h.Prepared,
-		Tag:     h.Tag, HasTag: h.HasTag,
-	}}
-	if err := hs.reads.resolveHidden(&p, state.HiddenKey{Due: state.PreparedDue, At: uint64(h.Position)}); err != nil {
-		return Found{}, fmt.Errorf("the transactional message at %s: %w", h.Position, err)
-	}
-	l := loader{store: hs.reads, view: &v}
-	out, err := l.loadTogether(ctx, []batchLocation{p}, nil)
-	if err != nil {
-		return Found{}, err
-	}
-	return out[0], nil
+	return hs.reads.ReadPrepared(ctx, h.Position, h.PreparedMessage)
 }
 
 // checksPerCommand limits the number of transactional messages in one command.
@@ -213,11 +189,11 @@ func (hs *HalfMessages) Decide(ctx context.Context, at message.Position, o Outco
 	}
 	d := state.Decide{Outcome: o, Queues: []state.QueueID{{Key: h.Key, ID: h.Queue}}}
 	if o == OutcomeDiscard {
-		v, err := hs.machine.view(to)
+		v, err := hs.machine.View(to)
 		if err != nil {
 			return err
 		}
-		d.Queues[0] = state.QueueID{Key: to, ID: v.id}
+		d.Queues[0] = state.QueueID{Key: to, ID: v.ID}
 	}
 	d.Batches = []state.HiddenBatch{{
 		Due: state.PreparedDue, At: uint64(at), Count: h.Count, Size: h.Size, Tag: h.Tag, HasTag: h.HasTag,

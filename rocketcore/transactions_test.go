@@ -122,8 +122,8 @@ func (w *halfWorld) decide(h *modelHalf, o Outcome) {
 		to = discardQueue
 	}
 	id := uint64(0)
-	if v, err := w.store.machine.view(to); err == nil {
-		id = v.id
+	if v, err := w.store.machine.View(to); err == nil {
+		id = v.ID
 	}
 	d := state.Decide{Outcome: o, Queues: []state.QueueID{{Key: to, ID: id}}}
 	size := state.AppendHead + len(batchOf(0, h.value))

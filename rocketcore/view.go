@@ -1,57 +1,37 @@
 package rocketcore
 
 import (
-	"errors"
 	"fmt"
+	"slices"
 
-	"github.com/duolog/duolog/rocketcore/internal/compacted"
-	"github.com/duolog/duolog/rocketcore/internal/index"
+	"github.com/duolog/duolog/rocketcore/internal/read"
 	"github.com/duolog/duolog/rocketcore/internal/state"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
-// view is a copy of the queue state that a read needs.
-type view struct {
-	key         message.Queue
-	id          uint64
-	start, end  message.Offset
-	stable      message.Offset // last stable offset
-	logged      message.Offset // first offset read from the log; earlier offsets are in compacted files
-	compacted   state.Compacted
-	files       *compacted.Set // hold the offsets below logged
-	evicted     state.Eviction
-	remote      *state.Remote // holds the offsets below evicted.Until; nil if there are none
-	total       int64
-	trimmed     int64
-	kept        int64 // bytes
-	maxTime     int64
-	expiry      int64
-	leaderships state.Leaderships
-	incarnation uint64
-	mirrored    message.Offset     // the batches below it were copied from another log
-	epochs      []state.EpochStart // of those batches
-}
+// The machine serves copies of its state to the packages read, cleaner and tiering, each through its interface Shard.
 
-func (m *machine) view(k message.Queue) (view, error) {
+// View returns a copy of a queue's state. Errors: ErrUnknownQueue, ErrClosed.
+func (m *machine) View(k message.Queue) (read.View, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if m.closed { // a waiter that Close wakes must see why
-		return view{}, ErrClosed
+		return read.View{}, ErrClosed
 	}
 	q := m.state.Queues.Get(k)
 	if q == nil {
-		return view{}, fmt.Errorf("queue %s: %w", k, ErrUnknownQueue)
+		return read.View{}, fmt.Errorf("queue %s: %w", k, ErrUnknownQueue)
 	}
 	var remote *state.Remote
 	if q.Evicted.Until > q.Start {
 		remote = m.state.Tiers.Of(q.ID)
 	}
-	return view{
-		key: k, id: q.ID, start: q.Start, end: q.End, stable: m.stable(q), logged: q.Logged(), compacted: q.Compacted,
-		files: m.files, evicted: q.Evicted, remote: remote,
-		total: q.Bytes, trimmed: q.Trimmed, kept: q.Kept(), maxTime: q.MaxTime,
-		expiry: q.Expiry, leaderships: m.state.Leaderships, incarnation: m.incarnation,
-		mirrored: m.state.Mirrors.Until(k, q), epochs: m.state.Mirrors.EpochsOf(k),
+	return read.View{
+		Key: k, ID: q.ID, Start: q.Start, End: q.End, Stable: m.stable(q), Logged: q.Logged(), Compacted: q.Compacted,
+		Files: m.files, Evicted: q.Evicted, Remote: remote,
+		Total: q.Bytes, Trimmed: q.Trimmed, Kept: q.Kept(), MaxTime: q.MaxTime,
+		Expiry: q.Expiry, Leaderships: m.state.Leaderships, Incarnation: m.incarnation,
+		Mirrored: m.state.Mirrors.Until(k, q), Epochs: m.state.Mirrors.EpochsOf(k),
 	}, nil
 }
 
@@ -63,135 +43,89 @@ func (m *machine) stable(q *state.Queue) message.Offset {
 	return m.state.Producers.Stable(q)
 }
 
-// moved reports whether a view is stale in a way that may have made a read at offset fail.
-func (m *machine) moved(v *view, offset message.Offset) bool {
+// Boundaries returns the offsets at which a queue's tiers begin and end.
+func (m *machine) Boundaries(k message.Queue) (read.Boundaries, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	q := m.state.Queues.Get(v.key)
-	return q == nil || q.ID != v.id || m.incarnation != v.incarnation ||
-		q.Start > offset || q.Compacted.Until > max(v.compacted.Until, offset) ||
-		q.Evicted.Until > max(v.evicted.Until, offset)
+	q := m.state.Queues.Get(k)
+	if q == nil {
+		return read.Boundaries{}, false
+	}
+	return read.Boundaries{
+		ID: q.ID, Incarnation: m.incarnation, Start: q.Start, CompactedUntil: q.Compacted.Until,
+		EvictedUntil: q.Evicted.Until,
+	}, true
 }
 
-// compacted reports whether part of the queue has moved from the log to compacted files or the object store since the
-// view was taken, so that a lookup in the log may have missed it.
-func (m *machine) compacted(v *view) bool {
+// Progress describes how much of the log is applied.
+func (m *machine) Progress() read.Progress {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	q := m.state.Queues.Get(v.key)
-	return q != nil && q.ID == v.id && (q.Compacted.Until > v.compacted.Until || q.Evicted.Until > v.evicted.Until)
+	return read.Progress{Applied: m.state.Applied, Incarnation: m.incarnation, Leaderships: m.state.Leaderships}
 }
 
-// withView calls do with a view of a queue. It retries if retention, compaction or a snapshot changed the queue during
-// the call, because a deleted segment may have made do fail or miss records.
-func (s *Store) withView(q message.Queue, do func(v *view) error) error {
-	for {
-		v, err := s.machine.view(q)
-		if err != nil {
-			return err
-		}
-		if err = do(&v); err == nil && !s.machine.compacted(&v) || err != nil && !s.machine.moved(&v, v.start) {
-			return err
-		}
-	}
+// Moving reports whether a queue is being handed over to or from another shard.
+func (m *machine) Moving(q message.Queue) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.state.Moves.Get(q).Phase != NotMoving
 }
 
-// firstEntry returns the queue's first index entry that ends beyond offset after and satisfies match. want prunes runs.
-func (s *Store) firstEntry(
-	v *view, after message.Offset, want func(index.Run) bool, match func(*index.Entry) bool,
-) (batchLocation, bool, error) {
-	var found batchLocation
-	ok := false
-	err := s.machine.index.Visit(v.id, int64(after), want, func(l index.Leaf, r index.Run) (bool, error) {
-		at, err := l.SearchOffset(r, int64(after))
-		if err != nil {
-			return false, err
-		}
-		err = l.EachEntry(r, at, func(e *index.Entry) bool {
-			if e.Base < int64(v.end) && match(e) {
-				found, ok = batchLocation{Entry: *e, leaf: l}, true
-			}
-			return !ok && e.Base < int64(v.end)
-		})
-		return !ok, err
-	})
-	return found, ok, err
+// SourceEpochs returns the leader epochs of a queue's mirrored records, and the offset at which these records end.
+func (m *machine) SourceEpochs(q message.Queue) ([]state.EpochStart, message.Offset) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	epochs := m.state.Mirrors.EpochsOf(q)
+	if len(epochs) == 0 {
+		return nil, 0
+	}
+	return epochs, m.state.Mirrors.Until(q, m.state.Queues.Get(q))
 }
 
-// batchLocation is a batch's index entry and its location in the log.
-type batchLocation struct {
-	index.Entry
-	leaf index.Leaf
-
-	// Set by resolve.
-	sequence uint64           // segment that holds the bytes
-	queue    uint64           // ID of the queue for which a hidden batch was stored
-	prepared message.Position // position as a transactional message
-	due      int64            // due time of a delayed batch
-	origin   message.Position // position at which a delayed batch was stored
+// Undecided returns the transactional message at a position, if it awaits its decision.
+func (m *machine) Undecided(at message.Position) (state.PreparedMessage, bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.state.Prepared.Get(at)
 }
 
-// resolve finds the location of the batch's bytes.
-func (s *Store) resolve(p *batchLocation) error {
-	p.sequence = p.leaf.Sequence()
-	if !p.Refers {
-		return nil
-	}
-	r, ok, err := p.leaf.Ref(p.At())
-	if err != nil || !ok {
-		return errors.Join(err,
-			fmt.Errorf("the reference of the delayed or transactional batch at offset %d is not in the index: %w",
-				p.Base, ErrCorrupt))
-	}
-	return s.resolveHidden(p, state.HiddenKey{Due: r.Due, At: r.Body})
+// Remotes returns the remote parts of all queues, in order of queues.
+func (m *machine) Remotes() []*state.Remote {
+	m.mu.RLock()
+	all := slices.Collect(m.state.Tiers.Remotes())
+	m.mu.RUnlock()
+	slices.SortFunc(all, func(a, b *state.Remote) int { return a.Key.Compare(b.Key) })
+	return all
 }
 
-// resolveHidden finds the location of a hidden batch's bytes.
-func (s *Store) resolveHidden(p *batchLocation, k state.HiddenKey) error {
-	missing := func(description string) error {
-		return fmt.Errorf("delayed or transactional batch at offset %d: its %s is not in the index: %w", p.Base,
-			description, ErrCorrupt)
-	}
-	leaf, ok := s.machine.index.LeafAt(message.Position(k.At).Index())
-	if !ok {
-		return missing("segment")
-	}
-	row, ok, err := leaf.Hidden(k)
-	if err != nil || !ok || int(row.Count) != p.Count {
-		return errors.Join(err, missing("location"))
-	}
-	p.sequence = leaf.Sequence()
-	p.Offset = row.Offset
-	p.Size = int(row.Size)
-	p.queue = row.Queue
-	if k.Due == state.PreparedDue {
-		p.prepared = message.Position(k.At)
-	} else {
-		p.due, p.origin = k.Due, message.Position(k.At)
-	}
-	return nil
+// Remote returns the remote part of the queue with an ID, or nil.
+func (m *machine) Remote(queue uint64) *state.Remote {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.state.Tiers.Of(queue)
 }
 
-// Search finds records by position, key, time and term.
-type Search struct{ store *Store }
+// Extent returns the local and remote extent of a queue. Errors: ErrUnknownQueue.
+func (m *machine) Extent(k message.Queue) (TierExtent, error) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	q := m.state.Queues.Get(k)
+	if q == nil {
+		return TierExtent{}, fmt.Errorf("queue %s: %w", k, ErrUnknownQueue)
+	}
+	e := TierExtent{LocalStart: q.LocalStart(), LocalBytes: q.LocalBytes()}
+	if remote := m.state.Tiers.Of(q.ID); remote != nil {
+		last := remote.Last()
+		e.Enabled = true
+		e.RemoteEnd = last.To
+		e.RemoteBytes = max(last.Before+last.Bytes-q.Trimmed, 0)
+	}
+	return e, nil
+}
 
-// Search returns the queries of the shard.
-func (s *Store) Search() *Search { return &Search{s} }
-
-// Decoder decodes the batches that reads return.
-type Decoder struct{ store *Store }
-
-// Decoder returns the decoder of the shard's batches.
-func (s *Store) Decoder() *Decoder { return &Decoder{s} }
-
-// Compactor compacts the queues of a replica.
-type Compactor struct{ store *Store }
-
-// Compactor returns the compactor of the replica.
-func (s *Store) Compactor() *Compactor { return &Compactor{s} }
-
-// Tiers moves the records of a shard to the object store.
-type Tiers struct{ store *Store }
-
-// Tiers returns the tiered storage of the shard.
-func (s *Store) Tiers() *Tiers { return &Tiers{s} }
+// Objects lists the objects that ranges refer to, and counts the adoptions of ranges.
+func (m *machine) Objects() (names []string, adoptions uint64) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.Collect(m.state.Tiers.Objects()), m.state.Tiers.Adoptions
+}

@@ -4,7 +4,7 @@
 //	r := reclaim.New(cfg)
 //	err := r.Free()       // when the Feed reports that a segment may be free
 //	err = r.Pack(ctx)     // periodically
-//	err = r.Erase(ctx, t) // rarely, to remove all dead data
+//	err = r.Erase(ctx, t) // rarely, to remove all dead data; an Eraser schedules this
 //
 // The shard's state and index determine the live data: records that queues retain (see start), delayed batches,
 // undecided transactional messages, and the bytes of delivered batches that a queue still retains. Each replica

@@ -82,6 +82,9 @@ func (e *DecidedError) Error() string {
 // Is makes errors.Is(err, ErrDecided) true.
 func (e *DecidedError) Is(target error) bool { return target == ErrDecided }
 
+// ErrClosed means that the state machine is closed.
+var ErrClosed = errors.New("the store is closed")
+
 // CorruptError is raftlog.ErrCorrupt with the location.
 type CorruptError struct {
 	File     string // path in the file system
