@@ -74,7 +74,7 @@ func TestReplicaMoves(t *testing.T) {
 	}
 	reassign := func(ids ...image.NodeID) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(testContext(t), 2*time.Second*5)
+		ctx, cancel := context.WithTimeout(testContext(t), 10*time.Second)
 		defer cancel()
 		if _, err := nodes[1].meta.Propose(ctx, &controller.PlaceReplicas{Shard: home, Nodes: ids}); err != nil {
 			t.Fatal(err)
