@@ -64,7 +64,7 @@ type Broker struct {
 
 	ctx     context.Context // cancelled when Close stops the background goroutines
 	stop    context.CancelFunc
-	running sync.WaitGroup // goroutines of this package
+	running sync.WaitGroup // goroutines started by run
 
 	spaceWaits     context.Context // cancelled when writes must no longer wait for disk space
 	stopSpaceWaits context.CancelFunc

@@ -17,8 +17,17 @@
 //	<-ctx.Done()
 //	return b.Close()
 //
-// A running node keeps three things in sync with the metadata image: the open queues of each shard, the retention that
-// the engine applies, and the node's registered addresses.
+// # Components
+//
+// Each package below this one gets the parts of the node that it needs in a Config, and none imports this package:
+//
+//   - config defines the options, and settings overlays them with the dynamic settings.
+//   - logdirs manages the log directories, and scrub verifies their files.
+//   - listeners binds the ports. httpserver serves the HTTP listeners, and login authenticates clients.
+//   - peers connects the node to the others, and fitness decides which replicas may lead.
+//   - shards keeps the local replicas in sync with the metadata image.
+//   - tiering manages the object store, and backups copies the logs.
+//   - health holds the state of the probes, and stats collects statistics.
 //
 // The package implements no protocol, reads no configuration file and has no main function.
 package broker

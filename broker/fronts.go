@@ -23,7 +23,8 @@ import (
 )
 
 // fronts holds the service layer and the protocol front ends on top of it, to which the listeners pass their
-// connections. No front knows another.
+// connections. No front imports another. The remoting front also carries duolog's requests that administer MQTT and
+// mirrors, which it passes to them through the interfaces of handler.Host.
 type fronts struct {
 	service  *service.Service
 	clients  *clients.Registry

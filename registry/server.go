@@ -2,7 +2,8 @@
 //
 // routes.go has the route table. A handler is a function of one image. A handler that changes something proposes a
 // command with the state of the subjects that it has read, and runs again if one of them has changed in the meantime.
-// Package schema knows the formats, and package broker authenticates the callers. See docs/decisions/schema-registry.md.
+// Package schema knows the formats, and broker/httpserver authenticates the callers. See
+// docs/decisions/schema-registry.md.
 package registry
 
 import (
@@ -115,7 +116,7 @@ func (s *Server) Serve(w http.ResponseWriter, r *http.Request, caller route.Call
 	s.requests.With(name, strconv.Itoa(respond(w, r, out, err))).Inc()
 }
 
-// Reject responds to a request that package broker does not admit. status is 401, 403 or 503.
+// Reject responds to a request that broker/httpserver does not admit. status is 401, 403 or 503.
 func (s *Server) Reject(w http.ResponseWriter, r *http.Request, status int, reason error) {
 	s.requests.With("unknown", strconv.Itoa(respond(w, r, nil, fail(100*status+1, "%v", reason)))).Inc()
 }

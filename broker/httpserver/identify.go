@@ -83,8 +83,9 @@ func isLocal(r *http.Request) bool {
 		}
 	}
 	c := anonymous(r)
-	return c.Remote.Addr().IsLoopback() && c.Local.Addr().IsLoopback() ||
-		c.Remote.IsValid() && c.Remote.Addr() == c.Local.Addr()
+	loopback := c.Remote.Addr().IsLoopback() && c.Local.Addr().IsLoopback()
+	sameAddress := c.Remote.IsValid() && c.Remote.Addr() == c.Local.Addr()
+	return loopback || sameAddress
 }
 
 // hasEmptyCredentials reports whether a request has Basic credentials without a name and a password. Some clients send

@@ -117,7 +117,10 @@ func (s *Set) eligible(replicas []image.Replica) []image.Replica {
 	stale := s.fitness.Stale()
 	return slices.DeleteFunc(slices.Clone(replicas), func(r image.Replica) bool {
 		node, ok := s.meta.Image().Node(r.Node)
-		return !ok || node.Fenced && !stale || s.hasKafkaListener(s.id()) && !s.hasKafkaListener(r.Node)
+		if !ok || node.Fenced && !stale {
+			return true
+		}
+		return s.hasKafkaListener(s.id()) && !s.hasKafkaListener(r.Node)
 	})
 }
 

@@ -37,7 +37,7 @@ func (s *Set) reportDirs(show metrics.Show) {
 		}
 		show(dirOffline, offline, d.Absolute)
 		show(dirReplicas, float64(len(s.In(d))), d.Absolute)
-		if offline == 1 {
+		if d.Offline() {
 			continue
 		}
 		if free, total := d.Space(); total >= 0 {

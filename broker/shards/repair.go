@@ -102,5 +102,8 @@ func (s *Set) keeps(id image.ShardID, replica uint64) bool {
 		return true
 	}
 	kept, here := shard.KeptOn(s.id())
-	return here && kept.ID == replica || !here && shard.Settled != shard.Version
+	if here {
+		return kept.ID == replica
+	}
+	return shard.Settled != shard.Version // the removal is not complete
 }

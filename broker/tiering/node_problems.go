@@ -94,17 +94,19 @@ func (n *Node) stoppedTopics() (all []stoppedTopic) {
 // uploadObstacle explains why a tiered topic's effective configs keep its records from being uploaded although its
 // user has not asked for that, or returns "".
 func uploadObstacle(t image.Tiering, p *rocketcore.RetentionPolicy) string {
+	shorterLocalAge := t.LocalMs >= 0 && (p.MaxAge <= 0 || t.LocalMs < p.MaxAge.Milliseconds())
+	smallerLocalSize := t.LocalBytes >= 0 && (p.MaxBytes <= 0 || t.LocalBytes < p.MaxBytes)
 	lag := p.Tier
+	expiresWithinLag := lag.CopyLag > 0 && p.MaxAge > 0 && lag.CopyLag >= p.MaxAge
+	uploadsBySize := lag.CopyLagBytes > 0 && (p.MaxBytes <= 0 || lag.CopyLagBytes < p.MaxBytes)
 	switch {
 	case p.Compact != nil:
 		return "the topic inherits log.cleanup.policy=compact, and compacted topics stay local; set " +
 			"cleanup.policy=delete on the topic"
-	case t.CopyDisabled && (t.LocalMs >= 0 && (p.MaxAge <= 0 || t.LocalMs < p.MaxAge.Milliseconds()) ||
-		t.LocalBytes >= 0 && (p.MaxBytes <= 0 || t.LocalBytes < p.MaxBytes)):
+	case t.CopyDisabled && (shorterLocalAge || smallerLocalSize):
 		return "remote.log.copy.disable=true keeps new records on local disks beyond the local retention; unset it, " +
 			"or set local.retention.ms and local.retention.bytes to -2 on the topic"
-	case lag.CopyLag > 0 && p.MaxAge > 0 && lag.CopyLag >= p.MaxAge &&
-		(lag.CopyLagBytes <= 0 || p.MaxBytes > 0 && lag.CopyLagBytes >= p.MaxBytes):
+	case expiresWithinLag && !uploadsBySize:
 		return "retention deletes the records before remote.copy.lag.ms has passed; set a lower remote.copy.lag.ms " +
 			"on the topic"
 	}
