@@ -69,7 +69,7 @@ func (l *Set) RegisterMetrics(m *metrics.Registry) {
 	})
 	show("duolog_disk_free_bytes", "Free bytes on the data directory's disk.",
 		func(s *diskspace.State) int64 { return s.Free })
-	show("duolog_disk_reserve_bytes", "Free bytes that ordinary writes may not use (log.Disk.reserve.bytes).",
+	show("duolog_disk_reserve_bytes", "Free bytes that ordinary writes may not use (log.disk.reserve.bytes).",
 		func(s *diskspace.State) int64 { return s.Reserve })
 	show("duolog_disk_reserve_used_bytes", "Bytes of the reserve that are in use.",
 		func(s *diskspace.State) int64 { return max(s.Reserve-s.Free, 0) })

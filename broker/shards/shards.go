@@ -131,7 +131,7 @@ func (s *Set) Leaders() *leader.Runtime { return s.leaders }
 
 // Store returns the local replica of a shard, if there is one.
 func (s *Set) Store(id image.ShardID) (*rocketcore.Store, bool) {
-	store, ok := (s.Stores())[id]
+	store, ok := s.Stores()[id]
 	return store, ok
 }
 
