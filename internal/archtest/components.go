@@ -40,9 +40,9 @@ var allowedImports = map[string][]string{
 	"raftlog":             {"internal"},
 	"protocol":            {"internal"},
 	"internal":            {},
-	"cmd/release":         {"internal/buildinfo"}, // release packaging
-	"examples":            {},                     // user code
-	".":                   {"broker", "internal"}, // the root package, an embedded broker
+	"cmd/release":         {"internal/buildinfo", "internal/testing"}, // release packaging
+	"examples":            {},                                         // user code
+	".":                   {"broker", "internal"},                     // the root package, an embedded broker
 	"test":                append([]string{"cmd/duolog", "admin", "broker"}, belowBroker...),
 }
 
