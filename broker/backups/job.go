@@ -174,7 +174,8 @@ func (r *run) copyLogs(ctx context.Context, s *session, m *Manifest) (complete b
 	complete = true
 	for i := range m.Logs {
 		log := &m.Logs[i]
-		if _, ok := r.finished[log.Log]; ok || log.Log == kraft.MetadataDir && !complete {
+		tooEarly := log.Log == kraft.MetadataDir && !complete
+		if _, ok := r.finished[log.Log]; ok || tooEarly {
 			continue
 		}
 		c := &copier{run: r, session: s, offered: &s.Logs[i], log: log}

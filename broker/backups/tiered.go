@@ -183,7 +183,8 @@ func (c *TieredChecker) Run(ctx context.Context, p *Plan, progress func(bytes in
 		report.Bytes += size
 	}
 	check := CheckSizes
-	if report.Included || c.Check == CheckContents || c.Check == CheckAuto && report.Bytes <= autoCheckBytes {
+	isSmall := c.Check == CheckAuto && report.Bytes <= autoCheckBytes
+	if report.Included || c.Check == CheckContents || isSmall {
 		check = CheckContents
 	}
 	for _, o := range p.objects {

@@ -96,7 +96,8 @@ directory. The cluster keeps them for remote.backup.retention.ms, --keep or --ho
 }
 
 func (b *backup) run(cmd *cobra.Command, location string) error {
-	if !backups.IsURL(location) && (b.options.Keep != 0 || b.options.Staging != "") {
+	hasBucketFlags := b.options.Keep != 0 || b.options.Staging != ""
+	if !backups.IsURL(location) && hasBucketFlags {
 		return fmt.Errorf("%w: --keep and --staging-dir apply only to a bucket", admin.ErrUsage)
 	}
 	if b.options.Keep < 0 || b.hold < 0 {

@@ -259,7 +259,8 @@ func (b *benchFlags) check() error {
 	if b.GRPC != "" && b.Protocol != workload.RocketMQ {
 		return fmt.Errorf("%w: --grpc requires -p rocketmq", admin.ErrUsage)
 	}
-	if b.Raw && (b.Protocol != workload.Kafka || b.Rate != 0 || b.Records != 0 || b.InFlight != 0) {
+	needsRecords := b.Protocol != workload.Kafka || b.Rate != 0 || b.Records != 0 || b.InFlight != 0
+	if b.Raw && needsRecords {
 		return fmt.Errorf("%w: --raw sends Kafka batches at maximum rate and cannot be combined with -p rocketmq, "+
 			"--rate, --records or --in-flight", admin.ErrUsage)
 	}

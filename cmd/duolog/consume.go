@@ -115,8 +115,9 @@ func (c *consumeFlags) check(cmd *cobra.Command) (err error) {
 	if given("end-offset") {
 		o.EndOffset = &c.endOffset
 	}
+	limited := given("records") || given("count")
 	switch {
-	case (given("records") || given("count")) && o.Count < 1:
+	case limited && o.Count < 1:
 		return fmt.Errorf("%w: the count is %d, must be positive", admin.ErrUsage, o.Count)
 	case c.endOffset < 0 || o.Idle < 0:
 		return fmt.Errorf("%w: --end-offset and --idle-timeout must not be negative", admin.ErrUsage)

@@ -47,7 +47,8 @@ func parseMessageFormat(format, null string, terminal bool) (*messageFormat, err
 				fmt.Errorf("%w: --format has the unknown field %.2q (see duolog consume --help)", admin.ErrUsage,
 					"%"+after)
 		}
-		f.parts, format = append(f.parts, formatPart{literal, after[0]}), after[1:]
+		f.parts = append(f.parts, formatPart{literal, after[0]})
+		format = after[1:]
 	}
 }
 

@@ -102,8 +102,7 @@ func writeDeadLetters(w io.Writer, found []client.Message, sum int64) error {
 			body = append(body[:bodyColumn], '…')
 		}
 		table.Row(m.Broker+"/"+m.Location(), output.Timestamp(m.Stored), output.OrDash(admin.OriginTopic(m)),
-			output.OrDash(m.Keys),
-			output.Preescaped(body))
+			output.OrDash(m.Keys), output.Preescaped(body))
 	}
 	if err := table.Flush(); err != nil {
 		return err

@@ -112,13 +112,15 @@ func (g *getFlags) check(cmd *cobra.Command, topic string) error {
 		}
 	}
 	_, _, notOffsetID := rocketfmt.ParseOffsetMessageID(g.id)
+	needsTopic := g.id == "" || notOffsetID != nil
+	hasPartition := cmd.Flags().Changed("queue") || cmd.Flags().Changed("partition")
 	switch {
 	case given != 1:
 		return fmt.Errorf("%w: specify exactly one of --key, --id, --offset and --time; got %d", admin.ErrUsage, given)
-	case topic == "" && (g.id == "" || notOffsetID != nil):
+	case topic == "" && needsTopic:
 		return fmt.Errorf("%w: a topic is required (duolog get TOPIC), except with an offset message id (32 or 56 "+
 			"hexadecimal digits)", admin.ErrUsage)
-	case (cmd.Flags().Changed("queue") || cmd.Flags().Changed("partition")) && !cmd.Flags().Changed("offset"):
+	case hasPartition && !cmd.Flags().Changed("offset"):
 		return fmt.Errorf("%w: --queue and --partition require --offset", admin.ErrUsage)
 	case g.limit < 1:
 		return fmt.Errorf("%w: --limit is %d, must be positive", admin.ErrUsage, g.limit)

@@ -75,8 +75,7 @@ func (m *mqttCommands) listSessions() *cobra.Command {
 					for _, s := range page.Sessions {
 						state, since := sessionState(&s)
 						t.Row(output.Untruncated(s.ClientID), state, since, strings.TrimPrefix(s.Principal, "User:"),
-							s.Version,
-							s.Node, s.Address, time.Duration(s.ExpiryMs)*time.Millisecond)
+							s.Version, s.Node, s.Address, time.Duration(s.ExpiryMs)*time.Millisecond)
 					}
 					return paging.finish(w, t, page.Next)
 				})
@@ -184,8 +183,7 @@ func (m *mqttCommands) listRetained() *cobra.Command {
 					t := output.NewTable(w, "MQTT TOPIC", "QOS", "PUBLISHED", "CLIENT ID", "BYTES", "PAYLOAD")
 					for _, r := range page.Messages {
 						t.Row(output.Untruncated(r.Name), r.QoS, output.Timestamp(time.UnixMilli(r.Timestamp).UTC()),
-							r.ClientID,
-							r.Bytes, cmp.Or(r.Payload, "(binary)"))
+							r.ClientID, r.Bytes, cmp.Or(r.Payload, "(binary)"))
 					}
 					return paging.finish(w, t, page.Next)
 				})

@@ -52,8 +52,7 @@ it again to keep waiting. A drained node receives no replicas until the drain is
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "moving %s from node %d to other nodes\n",
-				text.Count(partitions, "partition"),
-				id)
+				text.Count(partitions, "partition"), id)
 			if wait <= 0 {
 				return nil
 			}

@@ -96,8 +96,7 @@ func printPlacement(w io.Writer, r *placement.Report) error {
 	nodes := output.NewTable(w, "NODE", "RACK", "REPLICAS", "LEADERS", "SIZE", "DRAINED", "SLOTS", "PARTITIONS")
 	for _, n := range r.Nodes {
 		nodes.Row(n.ID, cmp.Or(n.Rack, "-"), n.Replicas, n.Leaders, output.Mebibytes(float64(n.Bytes)),
-			output.YesNo(n.Drained),
-			n.Slots, n.Partitions)
+			output.YesNo(n.Drained), n.Slots, n.Partitions)
 	}
 	err := nodes.Flush()
 	fmt.Fprintln(w)

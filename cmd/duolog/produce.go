@@ -126,6 +126,7 @@ var produceConflicts = map[string][]string{
 // check validates the command line.
 func (p *produceFlags) check(cmd *cobra.Command, messages []string) (err error) {
 	codec, known := message.CodecNamed(p.compression)
+	hasOtherInput := p.input == "json" || len(p.files) > 0 || p.isOneTombstone()
 	switch {
 	case !admin.IsPartitioner(p.partitioner):
 		return fmt.Errorf("%w: invalid --partitioner %q; use murmur2, crc32 or fnv1a", admin.ErrUsage, p.partitioner)
@@ -136,13 +137,14 @@ func (p *produceFlags) check(cmd *cobra.Command, messages []string) (err error) 
 			p.compression)
 	case p.input != "lines" && p.input != "json":
 		return fmt.Errorf("%w: invalid --input %q; use lines or json", admin.ErrUsage, p.input)
-	case len(messages) > 0 && (p.input == "json" || len(p.files) > 0 || p.isOneTombstone()):
+	case len(messages) > 0 && hasOtherInput:
 		return fmt.Errorf("%w: MESSAGE arguments cannot be combined with --input json, --file, or --tombstone and "+
 			"--key", admin.ErrUsage)
 	}
 	for flag, others := range produceConflicts {
 		for _, other := range others {
-			if cmd.Flags().Changed(flag) && cmd.Flags().Changed(other) && (flag != "input" || p.input == "json") {
+			bothGiven := cmd.Flags().Changed(flag) && cmd.Flags().Changed(other)
+			if bothGiven && (flag != "input" || p.input == "json") {
 				return fmt.Errorf("%w: --%s cannot be combined with --%s", admin.ErrUsage, flag, other)
 			}
 		}

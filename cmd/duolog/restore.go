@@ -105,8 +105,7 @@ func (r *restore) run(cmd *cobra.Command, location string) error {
 // describe returns the summary of a restore, with the next steps.
 func (r *restore) describe(done *backups.Restored) string {
 	summary := fmt.Sprintf("%s: restored %s of cluster %s as of %s", text.Escape(done.Directory),
-		text.Size(done.Bytes),
-		text.Escape(done.Cluster), done.Time.Local().Format(time.DateTime))
+		text.Size(done.Bytes), text.Escape(done.Cluster), done.Time.Local().Format(time.DateTime))
 	if done.Tiered != nil {
 		summary += "; " + describeTiered(done.Tiered)
 	}

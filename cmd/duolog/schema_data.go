@@ -86,7 +86,9 @@ func (p *produceFlags) warnOfIgnoredDecoded(stderr io.Writer, object *strictjson
 			continue
 		}
 		for _, part := range field.Items {
-			if part.Name == "key" && p.keySchema == "" || part.Name == "value" && p.valueSchema == "" {
+			keyIgnored := part.Name == "key" && p.keySchema == ""
+			valueIgnored := part.Name == "value" && p.valueSchema == ""
+			if keyIgnored || valueIgnored {
 				fmt.Fprintf(stderr, "duolog: each %[1]s is copied as it was stored; to send edits of decoded.%[1]s, "+
 					"add --%[1]s-schema SUBJECT\n", part.Name)
 				warned = true

@@ -59,7 +59,8 @@ sources. duolog config explain KEY describes a setting.`,
 				return err
 			}
 			options.Logger, options.Monitoring.Relog = newLogger(cmd.ErrOrStderr(), &options)
-			options.Version, options.MemoryBytes = version, resources.LimitMemory(options.Logger)
+			options.Version = version
+			options.MemoryBytes = resources.LimitMemory(options.Logger)
 			options.IdleProcessors = resources.IdleProcessors(vfs.Disk{}, time.Now)
 			return serve(cmd.Context(), options, file, began, cmd.OutOrStdout())
 		},

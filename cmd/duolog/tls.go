@@ -111,7 +111,8 @@ func (g *certificateGenerator) generate(nodes []string, now time.Time) (*generat
 		if _, err := os.Stat(file); err == nil && !g.renew {
 			return nil, fmt.Errorf("%s already exists; use --renew to replace it", file)
 		}
-		used[file], r.Nodes = true, append(r.Nodes, nodeCertificate{File: file, Hosts: hosts})
+		used[file] = true
+		r.Nodes = append(r.Nodes, nodeCertificate{File: file, Hosts: hosts})
 	}
 	issuer, err := r.openCA(now)
 	if err != nil {

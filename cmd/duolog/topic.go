@@ -107,8 +107,8 @@ A dash stands for an unknown value, such as the number of records in a compacted
 				}
 				topics := []admin.Topic{} // "[]", not "null"
 				for _, t := range all {
-					if (len(patterns) == 0 || matches(t.Name)) &&
-						(internal || env.Format == "json" || !cli.IsSystemTopic(t)) {
+					selected := len(patterns) == 0 || matches(t.Name)
+					if selected && (internal || env.Format == "json" || !cli.IsSystemTopic(t)) {
 						topics = append(topics, t)
 					}
 				}
@@ -172,8 +172,7 @@ func writeTopic(env *cli.Env, w io.Writer, topic *admin.Topic) error {
 			p.Start, p.End = -1, -1
 		}
 		table.Row(p.Number, p.Leader, p.LeaderEpoch, output.Numbers(p.Replicas), output.OrNone(p.Start),
-			output.OrNone(p.End),
-			output.OrNone(recordsIn(topic, &p)), output.Numbers(p.InSync))
+			output.OrNone(p.End), output.OrNone(recordsIn(topic, &p)), output.Numbers(p.InSync))
 		if !p.Writable() {
 			closed++
 		}

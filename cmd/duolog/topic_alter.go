@@ -47,8 +47,7 @@ clients stay in their partitions until you change the topic's ordering.partition
 				explainGrowth(ctx, cmd.ErrOrStderr(), c, name, len(topic.Partitions))
 			}
 			return output.Resultf(topic, "altered %s: %s, %s changed", name,
-				text.Count(len(topic.Partitions), "partition"),
-				text.Count(len(changes), "config")), err
+				text.Count(len(topic.Partitions), "partition"), text.Count(len(changes), "config")), err
 		})
 }
 

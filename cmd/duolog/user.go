@@ -86,8 +86,7 @@ from rocketmq.password.key.file.`,
 						text.Name(file))
 				}
 				return env.Printf(cmd.OutOrStdout(), result,
-					"user %s has the password %s, which will not be shown again",
-					text.Name(name), password)
+					"user %s has the password %s, which will not be shown again", text.Name(name), password)
 			})
 		},
 	}

@@ -213,7 +213,8 @@ func (r *release) extras() ([]file, error) {
 	entries, err := os.ReadDir(pages)
 	for _, e := range entries {
 		f, failed := fromDisk("man/"+e.Name(), filepath.Join(pages, e.Name()))
-		files, err = append(files, f), errors.Join(err, failed)
+		files = append(files, f)
+		err = errors.Join(err, failed)
 	}
 	slices.SortFunc(files, func(a, b file) int { return strings.Compare(a.name, b.name) })
 	return files, err

@@ -27,9 +27,9 @@ func (env *Env) Poll(
 			waiting, err = check(ctx, c)
 			return err
 		})
+		retriable := !connected || admin.Kind(err) == admin.ErrUnavailable
 		switch {
-		case err != nil && shown != "" && (!connected || admin.Kind(err) == admin.ErrUnavailable) &&
-			cmd.Context().Err() == nil:
+		case err != nil && shown != "" && retriable && cmd.Context().Err() == nil:
 			waiting = err.Error()
 		case err != nil || waiting == "":
 			return err

@@ -89,7 +89,8 @@ func (d *Dialer) ConnectRocketMQ(ctx context.Context) (*rocketclient.Client, err
 		// Every user can authenticate with SASL, but only some can sign RocketMQ requests.
 		kafka, exact := e.Find(ctx, wire.Kafka)
 		address, _ = e.Find(ctx, wire.RocketMQ)
-		if exact || address == "" && kafka != "" {
+		onlyKafka := address == "" && kafka != ""
+		if exact || onlyKafka {
 			return d.tunnel(ctx, e, kafka)
 		} else if address == "" {
 			return nil, e.Lacks(wire.RocketMQ)

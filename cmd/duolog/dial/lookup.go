@@ -113,7 +113,8 @@ func (e *EntryPoint) Find(ctx context.Context, protocol wire.Protocol) (address 
 	for _, l := range e.Listeners {
 		host, _, _ := net.SplitHostPort(l.Address)
 		// The loopback address of a remote node would lead to another cluster on this machine.
-		if l.Protocol != protocol || host != givenHost && hostport.IsLoopback(host) && IsRemote(ctx, e.Address) {
+		otherLoopback := host != givenHost && hostport.IsLoopback(host)
+		if l.Protocol != protocol || otherLoopback && IsRemote(ctx, e.Address) {
 			continue
 		}
 		p := 0

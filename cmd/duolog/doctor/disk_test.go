@@ -22,8 +22,7 @@ func TestDoctorDiskAdvice(t *testing.T) {
 			"at 95 % or more", "topics",
 		},
 		{"reserve", "duolog_disk_used_ratio 0.6\nduolog_disk_free_bytes 1e+06\nduolog_disk_reserve_bytes 2097152\n",
-			Wrong,
-			"2 MiB are reserved", "95 %"},
+			Wrong, "2 MiB are reserved", "95 %"},
 		{
 			"stalled", "duolog_disk_used_ratio 1\nduolog_disk_stalled_writes 2\n", Wrong,
 			"waiting for free space", "topics",

@@ -343,11 +343,12 @@ func (v *nodeCheck) checkFiles(values map[string]float64) {
 	if reported {
 		message += fmt.Sprintf("; %.0f of at most %.0f client connections are open", open, room)
 	}
+	nearlyFull := reported && open >= 0.9*room
 	switch rejected := values["duolog_client_connections_rejected_total"]; {
 	case rejected > 0:
 		v.note(Warning, "file limit", remedy+", or find the client that leaks connections",
 			"%s; %.0f were rejected since the node started", message, rejected)
-	case limit < few || limit < connections || reported && open >= 0.9*room:
+	case limit < few || limit < connections || nearlyFull:
 		v.note(Warning, "file limit", remedy, "%s; max.connections is %.0f", message, connections)
 	default:
 		v.note(OK, "file limit", "", "%s", message)

@@ -146,8 +146,7 @@ func (v *nodeCheck) checkErasure(values map[string]float64) {
 	summary := fmt.Sprintf("about %s of deleted records wait on this node's disks", text.Size(disk))
 	if shared+held > 0 {
 		summary += fmt.Sprintf(", %s in the object store, and %s more for backups or other clusters",
-			text.Size(shared),
-			text.Size(held))
+			text.Size(shared), text.Size(held))
 	}
 	if overdue > 0 {
 		v.note(Warning, "erasure", "see docs/erasure.md, this node's log and duolog upgrade status",

@@ -47,7 +47,6 @@ func (r Report) Write(w io.Writer) error {
 		}
 	}
 	_, err := fmt.Fprintf(w, "%d ok, %s, %d failed\n", r.Count(OK),
-		text.Count(r.Count(Warning), "warning"),
-		r.Count(Wrong))
+		text.Count(r.Count(Warning), "warning"), r.Count(Wrong))
 	return err
 }

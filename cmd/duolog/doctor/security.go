@@ -97,8 +97,9 @@ func (v *nodeCheck) webClientFor(l config.Listener) (client *http.Client, privat
 	if err != nil {
 		return nil, false, err
 	}
-	private = l.TLS && (!security.TLS.InsecureSkipVerify || v.Dialer.Options["tls-insecure"] == "true") ||
-		!v.remote && hostport.IsLoopback(l.AdvertisedHost)
+	trusted := l.TLS && (!security.TLS.InsecureSkipVerify || v.Dialer.Options["tls-insecure"] == "true")
+	local := !v.remote && hostport.IsLoopback(l.AdvertisedHost)
+	private = trusted || local
 	return &http.Client{
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, TLSClientConfig: security.TLS, DisableKeepAlives: true,

@@ -40,7 +40,9 @@ func addSelection(cmd *cobra.Command, s *mirrorapi.Selection) {
 	cmd.Flags().StringVar(&s.Pattern, "pattern", "",
 		"also select the topics whose whole name matches this regular expression")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		if cmd.Flags().Changed("topic") && len(s.Topics) == 0 || cmd.Flags().Changed("pattern") && s.Pattern == "" {
+		noTopics := cmd.Flags().Changed("topic") && len(s.Topics) == 0
+		noPattern := cmd.Flags().Changed("pattern") && s.Pattern == ""
+		if noTopics || noPattern {
 			return fmt.Errorf("%w: --topic and --pattern must not be empty; omit them to select all topics",
 				admin.ErrUsage)
 		}

@@ -145,7 +145,8 @@ func ParseOptions(args []string) (Options, error) {
 		if !strings.HasPrefix(args[i], "-") || name == "" {
 			return nil, fmt.Errorf("%w: invalid mqadmin option %q", admin.ErrUsage, args[i])
 		}
-		if !has && i+1 < len(args) && (!strings.HasPrefix(args[i+1], "-") || args[i+1] == "-1") {
+		valueFollows := i+1 < len(args) && (!strings.HasPrefix(args[i+1], "-") || args[i+1] == "-1")
+		if !has && valueFollows {
 			i++
 			value = args[i]
 		}

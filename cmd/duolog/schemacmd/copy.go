@@ -86,7 +86,9 @@ func RegistryAt(cmd *cobra.Command, urls string) (r *mirrorapi.Registry, err err
 		}
 		*to = content
 	}
-	if r.User == "" && r.Password != "" || r.User != "" && r.Token != "" {
+	lacksUser := r.User == "" && r.Password != ""
+	hasBoth := r.User != "" && r.Token != ""
+	if lacksUser || hasBoth {
 		return nil, fmt.Errorf("%w: give the registry either a user and a password, or a token", admin.ErrUsage)
 	}
 	return r, nil

@@ -139,7 +139,8 @@ func Load(name string, file []byte, flags *pflag.FlagSet, environ []string) (o c
 		}
 	}
 	o, err = config.MergeSettings(given)
-	o.Notes, o.Cluster.NewID = append(notes, o.Notes...), newClusterID(environ)
+	o.Notes = append(notes, o.Notes...)
+	o.Cluster.NewID = newClusterID(environ)
 	return o, err
 }
 

@@ -38,8 +38,7 @@ func wrongArguments(cmd *cobra.Command, args []string, err error) error {
 		return err
 	}
 	return fmt.Errorf("%w: %s does not take %s; %s", admin.ErrUsage, cmd.CommandPath(),
-		text.Count(len(args), "argument"),
-		cmd.UseLine())
+		text.Count(len(args), "argument"), cmd.UseLine())
 }
 
 // rejectUnknownCommand rejects an argument in the position of a subcommand.

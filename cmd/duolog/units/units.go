@@ -29,7 +29,8 @@ func ParseDuration(value string) (time.Duration, error) {
 		rest = "0s" + found[3]
 	}
 	d, err := time.ParseDuration(rest)
-	if err != nil || days > 0 && days*float64(Day)+float64(d) >= math.MaxInt64 {
+	overflows := days > 0 && days*float64(Day)+float64(d) >= math.MaxInt64
+	if err != nil || overflows {
 		return 0, invalid
 	}
 	return time.Duration(math.Round(days*float64(Day))) + d, nil
@@ -62,7 +63,8 @@ func ParseBytes(value string) (int64, error) {
 	unit, known := byteUnits[value[len(number):]]
 	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	n *= unit
-	if err != nil || !known || !(n == 0 || n >= 1 && n < 1<<62) {
+	inRange := n == 0 || n >= 1 && n < 1<<62
+	if err != nil || !known || !inRange {
 		return 0, errors.New("expected a size such as 500KiB, 50MiB or 1GiB")
 	}
 	return int64(math.Round(n)), nil

@@ -81,7 +81,8 @@ func (b *kafkaBroker) writeRaw(ctx context.Context, p *Progress) (took time.Dura
 		if p.Records.Load() > before {
 			giveUp = time.Now().Add(stallTimeout)
 		}
-		if !leaderChanged(err) || time.Now().After(giveUp) || took >= b.options.Time && p.Records.Load() == 0 {
+		nothingWritten := took >= b.options.Time && p.Records.Load() == 0
+		if !leaderChanged(err) || time.Now().After(giveUp) || nothingWritten {
 			return took, err
 		}
 		if took >= b.options.Time {
