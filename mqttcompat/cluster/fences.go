@@ -174,7 +174,10 @@ const sweepInterval = time.Minute
 
 // scheduleSweep starts a sweep if there may be something to delete.
 func (l *shardLeader) scheduleSweep() {
-	if l.sweeping || len(l.owned) == 0 && l.retained.count == 0 && l.fences.empty() {
+	if l.sweeping {
+		return
+	}
+	if len(l.owned) == 0 && l.retained.count == 0 && l.fences.empty() {
 		return
 	}
 	l.sweeping = true

@@ -72,7 +72,7 @@ func (c *Cluster) Submit(shard image.ShardID, call *Call) {
 		defer c.diverting.Unlock()
 		c.linkForPublish(shard, call.Queue).enqueue(call)
 		return
-	case call.Since == 0 && (call.Kind == Release || call.Kind == Unretain || call.Kind == Leave):
+	case call.Since == 0 && call.shardWide():
 		call.Since = img.Version()
 	}
 	c.linkTo(shard).enqueue(call)

@@ -68,8 +68,11 @@ func (r *round) isMoving(q Queue) bool {
 	return r.moving[message.Queue(q)].Phase != rocketcore.NotMoving
 }
 
-// admitShardWide prepares an operation that deletes records of any partition. It has to wait during a handover, and
-// must be repeated on the shards to which partitions have moved since its sender chose this one.
+// shardWide reports whether the operation may delete records of any partition of its shard.
+func (o *Op) shardWide() bool { return o.Kind == Release || o.Kind == Unretain || o.Kind == Leave }
+
+// admitShardWide prepares such an operation. It has to wait during a handover, and must be repeated on the shards to
+// which partitions have moved since its sender chose this one.
 func (r *round) admitShardWide(op *Op, result *Result) bool {
 	for _, m := range r.moving {
 		if m.InHandover() {

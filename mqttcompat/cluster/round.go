@@ -134,7 +134,9 @@ func (r *round) accept(e *envelope) {
 	var stalled map[uint64]bool
 	for i := range e.Ops {
 		op, result := &e.Ops[i], &e.results[i]
-		if client, ok := op.session(); stale || stalled[op.Stream] || ok && !r.slots.Holds(client) {
+		client, ofSession := op.session()
+		slotClosed := ofSession && !r.slots.Holds(client)
+		if stale || stalled[op.Stream] || slotClosed {
 			result.Status = retry
 			continue
 		}
@@ -153,7 +155,7 @@ func (r *round) accept(e *envelope) {
 }
 
 func (r *round) apply(op *Op, result *Result, budget *responseBudget) {
-	if (op.Kind == Release || op.Kind == Unretain || op.Kind == Leave) && !r.admitShardWide(op, result) {
+	if op.shardWide() && !r.admitShardWide(op, result) {
 		return
 	}
 	if op.Kind != Publish || op.Name != "" {

@@ -194,7 +194,8 @@ func noSession(client string) error {
 func (r *round) save(op *Op, result *Result) {
 	e, u := r.sessions[op.Owner.Client], op.Update
 	owns := e != nil && (e.Epoch == op.Owner.Epoch || u.Connection != nil && e.Connection == *u.Connection)
-	if !owns || e.Disconnected != 0 && op.Kind == Save {
+	savesAfterClose := owns && e.Disconnected != 0 && op.Kind == Save
+	if !owns || savesAfterClose {
 		result.Status = Fenced
 		r.confirm()
 		return
@@ -285,7 +286,8 @@ func (r *round) list(op *Op, result *Result) {
 	var clients []string
 	beyond := "" // a client id that is too high for the page
 	for client := range r.sessions {
-		if !strings.HasPrefix(client, op.Name) || client <= op.Owner.Client || beyond != "" && client > beyond {
+		inPage := client > op.Owner.Client && (beyond == "" || client <= beyond)
+		if !inPage || !strings.HasPrefix(client, op.Name) {
 			continue
 		}
 		clients = append(clients, client)

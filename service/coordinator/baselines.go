@@ -84,7 +84,8 @@ func (c *Service) sweepBaselines(ctx context.Context, h *shardHosts) error {
 	change, steps := rocketcore.NewChange(term), 0
 	for i, name := range names {
 		steps += c.sweepGroup(change, h.store.Offsets(), name, subscriptions[name])
-		if steps == 0 || steps < baselinesPerChange && i < len(names)-1 {
+		due := steps >= baselinesPerChange || i == len(names)-1
+		if steps == 0 || !due {
 			continue
 		}
 		if err := h.store.Records().Write(ctx, change); err != nil {

@@ -132,7 +132,8 @@ func (c *Service) serveMemberships(
 	// The members of a moving slot are known to neither shard, and must not be taken for absent.
 	img := c.env.Image()
 	for s := range img.Slots() {
-		if img.SlotEpochs() != r.Slots || s.Phase != image.SlotStable && s.Involves(from.Shard) {
+		moving := s.Phase != image.SlotStable && s.Involves(from.Shard)
+		if img.SlotEpochs() != r.Slots || moving {
 			return nil, rocketcore.ErrSlotMoved
 		}
 	}

@@ -133,9 +133,10 @@ func (m *slotMove) run(ctx context.Context) {
 		phase = m.finish
 	}
 	err := phase(ctx)
-	if err == nil || ctx.Err() != nil || errors.Is(err, controller.ErrStalePlan) ||
-		errors.Is(err, rocketcore.ErrSlotMoved) {
-		return // a stale phase was completed by another attempt
+	// A stale phase was completed by another attempt.
+	stale := errors.Is(err, controller.ErrStalePlan) || errors.Is(err, rocketcore.ErrSlotMoved)
+	if err == nil || stale || ctx.Err() != nil {
+		return
 	}
 	if skipped, ok := m.mover.failures.Allow(m.env.Now()); ok {
 		m.env.Log.Warn("coordinator slot move interrupted; retrying", "shard", m.shard, "peer", m.peer,

@@ -62,6 +62,12 @@ func newCopier(l *shardLeader, img *image.Image, t *image.Topic, m *image.Move) 
 	}
 }
 
+// ended reports whether the move has switched or was cancelled.
+func (c *copier) ended(img *image.Image) bool {
+	m := moveOf(img, c.queue)
+	return m == nil || m.ID != c.move
+}
+
 // waiting reports whether the copier only keeps up with its source. The caller holds mu.
 func (c *copier) waiting() bool { return c.progress.State == placement.Waiting }
 
@@ -81,12 +87,12 @@ func (c *copier) run(ctx context.Context) {
 	for began := time.Now(); ctx.Err() == nil; sleep(ctx, retryDelay) {
 		err := c.resume(ctx)
 		img := c.env.Image()
-		switch m := moveOf(img, c.queue); {
-		case (m == nil || m.ID != c.move) && c.holds(img, c.queue):
+		switch ended := c.ended(img); {
+		case ended && c.holds(img, c.queue):
 			c.completed.With(string(c.reason)).Inc()
 			log.Info("partition moved", "took", time.Since(began))
 			return
-		case m == nil || m.ID != c.move:
+		case ended:
 			if _, rejected := errors.AsType[*controller.Rejection](err); rejected {
 				log = log.With("reason", err)
 			}
@@ -174,7 +180,7 @@ func (c *copier) uninstall(ctx context.Context, state rocketcore.QueueMove) erro
 		!errors.Is(err, controller.ErrStalePlan) {
 		return err
 	}
-	if m := moveOf(c.env.Image(), c.queue); m == nil || m.ID != c.move {
+	if c.ended(c.env.Image()) {
 		return errors.New("the move has ended")
 	}
 	return c.store.Moves().Change(ctx, c.queue, state, c.incoming())
@@ -227,7 +233,9 @@ func (c *copier) copyRecords(ctx context.Context) (*recordsResponse, error) {
 	}
 	// Compaction may have removed the tombstone or the transaction marker of a record that is already copied.
 	by := compactedBy{got.Node, got.Compacted}
-	if w.End() > got.End || own.Written > 0 && w.End() < got.Compacted && by != c.compacted {
+	truncated := w.End() > got.End
+	overtaken := own.Written > 0 && w.End() < got.Compacted && by != c.compacted
+	if truncated || overtaken {
 		return nil, fmt.Errorf("%w, which was compacted or truncated", errDiverged)
 	}
 	c.compacted = by

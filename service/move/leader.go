@@ -181,7 +181,7 @@ func (l *shardLeader) startCopiers(ctx context.Context, img *image.Image) {
 	defer l.mu.Unlock()
 	busy := 0
 	for q, c := range l.copiers {
-		if m := moveOf(img, q); (m == nil || m.ID != c.move) && !l.holds(img, q) { // otherwise it is completing
+		if c.ended(img) && !l.holds(img, q) { // otherwise it is completing
 			c.stop()
 		}
 		if !c.waiting() {
@@ -236,7 +236,9 @@ func (l *shardLeader) checkTombstones(ctx context.Context, img *image.Image) err
 	needed := l.checked == nil
 	if !needed {
 		for before, after := range img.TopicChanges(l.checked) {
-			needed = needed || after == nil || before != nil && before.Created != after.Created
+			deleted := after == nil
+			recreated := !deleted && before != nil && before.Created != after.Created
+			needed = needed || deleted || recreated
 		}
 	}
 	obsolete := func(img *image.Image, q message.Queue) bool {

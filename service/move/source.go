@@ -78,7 +78,9 @@ func (s *Service) open(ctx context.Context, shard image.ShardID, c *call) (sourc
 		return source{}, fault.New(fault.NotLeader, "node %d does not lead the source shard", s.env.ID())
 	}
 	m := moveOf(img, c.Queue)
-	if m == nil || m.ID != c.Move || c.Attempt != 0 && c.Attempt != m.Attempt || !l.holds(img, c.Queue) {
+	ended := m == nil || m.ID != c.Move || !l.holds(img, c.Queue)
+	abandoned := !ended && c.Attempt != 0 && c.Attempt != m.Attempt
+	if ended || abandoned {
 		return source{}, fault.New(fault.Illegal, "the move was cancelled, or its handover was abandoned")
 	}
 	t, _ := img.TopicByID(image.UUID(c.Queue.Topic))
