@@ -162,7 +162,7 @@ func TestClaimOfExistingSession(t *testing.T) {
 				save.Kind = Save
 			}
 			c.mustDo(save)
-			time.Sleep(test.wait)
+			bubble.Sleep(test.wait)
 			second := c.claim("a", 2)
 			if test.change != nil {
 				test.change(&second, first)
@@ -248,7 +248,7 @@ func TestWillTime(t *testing.T) {
 			owner := c.connect(claim)
 			closed := time.Now()
 			c.mustDo(Op{Kind: Close, Owner: owner, Update: &Update{DropWill: test.drop}})
-			time.Sleep(2 * time.Minute)
+			bubble.Sleep(2 * time.Minute)
 			got := time.Duration(never)
 			if len(c.wills) == 1 {
 				got = (<-c.wills).Sub(closed).Round(time.Second)
@@ -287,7 +287,7 @@ func TestExactlyOncePublish(t *testing.T) {
 			}
 		}
 		c.mustDo(Op{Kind: Delete, Owner: second})
-		time.Sleep(2 * sweepInterval)
+		bubble.Sleep(2 * sweepInterval)
 		if n := c.count(c.ShardOfQueue(c.queue), records.MQTTOnce); n > 0 {
 			t.Errorf("%d records outlive their session", n)
 		}
