@@ -73,13 +73,29 @@ func (n *Node) handleRequest(ctx context.Context, body []byte) ([]byte, error) {
 // errNotStored means that a forwarded command was definitely not stored, so it can be proposed again.
 var errNotStored = errors.New("the command was not stored")
 
+// errRepeat means that the connection to the leader broke, and that the command may be applied twice without harm.
+var errRepeat = errors.New("the command must be sent again")
+
+// isRepeatable reports whether a command is sent again if it may have been lost. Otherwise the proposer waits for its
+// result, for a new leader or for its deadline. A starting node proposes these commands without a deadline, and a
+// second copy of them changes nothing.
+func isRepeatable(cmd controller.Command) bool {
+	switch cmd.(type) {
+	case *controller.Bootstrap, *controller.RegisterNode, *controller.FenceNode:
+		return true
+	}
+	return false
+}
+
 const (
 	forwardTimeout    = 5 * time.Second
 	forwardRetryDelay = 50 * time.Millisecond // delay before a retry at the same leader
 )
 
 // forward sends a command to the quorum leader and waits for the result from the local state machine.
-func (n *Node) forward(ctx context.Context, leader image.NodeID, kind, version uint8, data []byte) (any, error) {
+func (n *Node) forward(
+	ctx context.Context, leader image.NodeID, kind, version uint8, data []byte, repeatable bool,
+) (any, error) {
 	_, term := n.log.Leader()
 	mark := binary.BigEndian.AppendUint64(append([]byte{}, n.process[:]...), n.proposals.Add(1))
 	result := n.machine.expect(string(mark))
@@ -92,6 +108,8 @@ func (n *Node) forward(ctx context.Context, leader image.NodeID, kind, version u
 	switch {
 	case errors.Is(err, ErrNotSent), err == nil && len(reply) > 0 && reply[0] == proposalNotStored:
 		return nil, errNotStored
+	case err != nil && call.Err() == nil && repeatable:
+		return nil, errRepeat
 	case err != nil, len(reply) == 0 || reply[0] != proposalApplied:
 		if n.superseded(ctx, term, result) {
 			return nil, errNotStored

@@ -36,8 +36,8 @@ func (n *Node) Propose(ctx context.Context, cmd controller.Command) (any, error)
 	}
 	for {
 		changed := n.log.LeaderChanged()
-		result, err := n.proposeOrForward(ctx, kind, version, data)
-		if errors.Is(err, raftlog.ErrNotLeader) || errors.Is(err, errNotStored) {
+		result, err := n.proposeOrForward(ctx, kind, version, data, isRepeatable(cmd))
+		if errors.Is(err, raftlog.ErrNotLeader) || errors.Is(err, errNotStored) || errors.Is(err, errRepeat) {
 			select {
 			case <-changed:
 				continue
@@ -61,7 +61,7 @@ func (n *Node) Propose(ctx context.Context, cmd controller.Command) (any, error)
 
 // proposeOrForward proposes a command locally or forwards it to the quorum leader. An error from the state machine is
 // returned as the result.
-func (n *Node) proposeOrForward(ctx context.Context, kind, version uint8, data []byte) (any, error) {
+func (n *Node) proposeOrForward(ctx context.Context, kind, version uint8, data []byte, repeatable bool) (any, error) {
 	leader := n.QuorumLeader()
 	if leader == n.cfg.NodeID || n.cfg.Network == nil {
 		return n.proposeLocal(ctx, raftlog.Command{Kind: kind, Version: version, Body: data})
@@ -69,7 +69,7 @@ func (n *Node) proposeOrForward(ctx context.Context, kind, version uint8, data [
 	if leader == image.NoNode {
 		return nil, errNotStored
 	}
-	return n.forward(ctx, leader, kind, version, data)
+	return n.forward(ctx, leader, kind, version, data, repeatable)
 }
 
 // proposeLocal appends a command to the log if this node leads the quorum.

@@ -35,6 +35,8 @@ type endpoint struct {
 	log               *raftlog.Log
 	cut               bool
 	hung              bool // accepts calls but never responds
+	// breakNext makes the connection break during the next proposal, before or after the leader receives it.
+	breakNext, received bool
 }
 
 func (w *testNetwork) plug(node image.NodeID) *endpoint {
@@ -119,8 +121,16 @@ func (e *endpoint) Call(ctx context.Context, to image.NodeID, body []byte) ([]by
 	if handle == nil {
 		return nil, ErrNotSent
 	}
+	e.w.mu.Lock()
+	breaks := e.breakNext && body[0] == requestPropose
+	e.breakNext = e.breakNext && !breaks
+	lost := breaks && !e.received
+	e.w.mu.Unlock()
+	if lost {
+		return nil, errors.New("the connection broke")
+	}
 	body, err := handle(ctx, bytes.Clone(body))
-	if e.reach(to) == nil {
+	if breaks || e.reach(to) == nil {
 		return nil, errors.New("the connection broke")
 	}
 	return body, err
@@ -323,6 +333,41 @@ func TestProposalSurvivesHungLeader(t *testing.T) {
 			t.Errorf("it took %v", took)
 		}
 	})
+}
+
+// After a broken connection to a leader that stays in office, a command is applied at most once, and a registration
+// does not wait forever.
+func TestProposalOverBrokenConnection(t *testing.T) {
+	createTopic := func(ctx context.Context, n *Node) error { return create(ctx, n, "orders", 1) }
+	register := func(ctx context.Context, n *Node) error { return n.Register(ctx, nil) }
+	for name, test := range map[string]struct {
+		propose  func(context.Context, *Node) error
+		received bool
+		want     error
+	}{
+		"received creation":     {createTopic, true, nil}, // a second one would fail
+		"lost creation":         {createTopic, false, raftlog.ErrUnknownOutcome},
+		"received registration": {register, true, nil},
+		"lost registration":     {register, false, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := newCluster()
+				defer c.stop(t)
+				c.start(t, 1, 2, 3)
+				_, follower := c.leader(t)
+				c.mu.Lock()
+				c.ends[follower.ID()].breakNext = true
+				c.ends[follower.ID()].received = test.received
+				c.mu.Unlock()
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if err := test.propose(ctx, follower); !errors.Is(err, test.want) {
+					t.Errorf("got %v, want %v", err, test.want)
+				}
+			})
+		})
+	}
 }
 
 // After a power failure on all nodes, they restart without repeating the introductions.

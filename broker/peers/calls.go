@@ -31,14 +31,12 @@ func (p *Network) send(ctx context.Context, to image.NodeID, channel uint8, bulk
 // transportError classifies the error of a call. Callers repeat a request after rocketcore.ErrNotLeader, so that error
 // must mean that the request had no effect.
 func transportError(err error) error {
-	// A call whose connection breaks after it was sent matches both ErrUnreachable and ErrNoResponse.
-	notSent := errors.Is(err, peer.ErrUnreachable) && !errors.Is(err, peer.ErrNoResponse)
 	switch {
 	case err == nil:
 		return nil
 	case peer.NotServed(err, rpc.Channel):
 		return rpc.ErrLegacyNode
-	case notSent, errors.Is(err, peer.ErrBusy):
+	case errors.Is(err, peer.ErrUnreachable), errors.Is(err, peer.ErrBusy):
 		return fmt.Errorf("%w: %w", rocketcore.ErrNotLeader, err)
 	}
 	return fmt.Errorf("%w: %w", rocketcore.ErrUnknownOutcome, err)

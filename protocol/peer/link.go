@@ -178,7 +178,8 @@ func (l *link) fail(err error) {
 	for number, c := range l.calls {
 		c.err = err
 		if c.sent {
-			c.err = fmt.Errorf("%w: %w", ErrNoResponse, err)
+			// err is not wrapped: it matches ErrUnreachable, after which callers repeat a request.
+			c.err = fmt.Errorf("%w: %v", ErrNoResponse, err)
 		}
 		close(c.done)
 		delete(l.calls, number)

@@ -31,6 +31,7 @@ var (
 	// ErrUnreachable means that the request was not sent.
 	ErrUnreachable = errors.New("node unreachable")
 	// ErrNoResponse means that the connection broke or the call timed out, and the node may have received the request.
+	// No error matches both ErrNoResponse and ErrUnreachable.
 	ErrNoResponse = errors.New("no response from node")
 	// ErrBusy means that the node is at its limit of concurrent requests and did not start this one.
 	ErrBusy = errors.New("too many concurrent requests on node")
