@@ -1,6 +1,7 @@
 package rocketcore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -25,6 +26,8 @@ type smallDisk struct {
 	monitor *diskspace.Monitor
 	sleep   func(time.Duration)
 	minLag  time.Duration
+	reserve int64 // 0 selects the default
+	memory  int64 // for the keys of a compaction
 	newest  map[message.Queue]map[string]string
 	written int
 }
@@ -39,7 +42,7 @@ func newSmallDisk(t *testing.T, sleep func(time.Duration)) *smallDisk {
 func (d *smallDisk) open() {
 	cfg := testConfig(d.fs)
 	cfg.Options.Log.Space, cfg.Options.Log.CheckpointBytes = d.monitor, 64<<20
-	cfg.Cleaner = NewCleaner(CleanerOptions{Backoff: time.Hour, Memory: 256 << 10})
+	cfg.Cleaner = NewCleaner(CleanerOptions{Backoff: time.Hour, Memory: cmp.Or(d.memory, 256<<10)})
 	cfg.Retention = func(q message.Queue) RetentionPolicy {
 		if q.Topic != testQueue(1, 0).Topic {
 			return RetentionPolicy{}
@@ -66,10 +69,11 @@ func (d *smallDisk) used() int64 {
 
 // restartWith reopens the store with a monitor and the given free space.
 func (d *smallDisk) restartWith(free int64) {
+	synctest.Wait() // index files that are still pending would be written after the restart, into the free space
 	closeStore(d.t, d.Store)
 	d.fs.SetCapacity(d.used() + free)
 	d.monitor = diskspace.New(d.t.Context(), d.fs, ".", func() diskspace.Limits {
-		return diskspace.Limits{LowPercent: 90, HighPercent: 95}
+		return diskspace.Limits{LowPercent: 90, HighPercent: 95, Reserve: d.reserve}
 	})
 	d.open()
 }
@@ -200,20 +204,25 @@ func TestFullDiskRecovers(t *testing.T) {
 func TestUnproductiveCompactionLeavesWorkspace(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		d, table, kept := newSmallDisk(t, time.Sleep), testQueue(1, 0), testQueue(2, 0)
+		d.reserve = 4 << 20 // large against the 64 KiB that any file may take
+		d.memory = 4 << 20  // a temporary file of keys would end the compaction before the limit does
 		d.write("kept", 600, 600, kept)
 		openQueues(t, d.Store, table)
-		for i := range 3000 {
+		for i := range 12_000 { // the compacted records need more than the free space
 			d.Append(Append{Queue: table, Batch: versions(1, fmt.Sprint(i, "=v"))})
 			for range 3 {
 				d.Append(Append{Queue: kept, Batch: versions(1, "k=v")})
 			}
 		}
 		d.put(kept, "k=v")
-		d.restartWith(300 << 10)
-		before := d.monitor.Refresh().Free
+		d.restartWith(d.reserve)
+		must.OK(t, d.log.RelievePressure()) // releases the spare segments
+		synctest.Wait()
+		before := d.reserve / 4
+		d.leave(before)
 		d.relieve()
 		synctest.Wait() // a round that starts at this instant holds its unfinished file until it fails
-		if disk := d.monitor.Refresh(); disk.Free < min(before, disk.Reserve/4)/4 {
+		if disk := d.monitor.Refresh(); disk.Free < before/3 {
 			t.Errorf("%d of %d bytes are still free", disk.Free, before)
 		}
 	})
