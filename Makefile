@@ -29,8 +29,9 @@ SYSTEM   := ./test/system ./test/closing ./test/lab
 # The packages of make test.
 FAST      = $$($(GO) list $(PACKAGES) | grep -vxF "$$($(GO) list $(SYSTEM) ./test/tiered)")
 # Concurrent packages. The race detector would only slow down the others.
-RACY     := ./raftlog ./rocketcore ./rocketcore/group ./rocketcore/txn ./kraft ./protocol/... ./kafkacompat/... \
-	./rocketcompat/... ./service/... ./broker/... ./internal/testing/bubble ./test/kafka
+RACY     := ./raftlog ./rocketcore ./rocketcore/group ./rocketcore/txn ./rocketcore/internal/tiering \
+	./mqttcompat/... ./kraft ./protocol/... ./kafkacompat/... ./rocketcompat/... ./service/... \
+	./broker/... ./internal/testing/bubble ./test/kafka
 
 # make test runs these in full, and the nightly job runs them under the race detector (RACE_SKIP=). They repeat one
 # scenario for more seeds or crash points, or test a checker itself, so they exercise no new concurrency.

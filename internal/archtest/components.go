@@ -9,8 +9,8 @@ import (
 
 // belowBroker lists the components that broker may import.
 var belowBroker = []string{
-	"kafkacompat", "rocketcompat", "admin/console", "service", "protocol", "rocketcore", "kraft", "raftlog", "internal",
-	"mqttcompat", "registry", "mirror",
+	"kafkacompat", "rocketcompat", "mqttcompat", "registry", "mirror", "service", "protocol", "rocketcore", "kraft",
+	"raftlog", "internal",
 }
 
 // allowedImports defines the layering: a package in the key's component may import its own component and the listed
