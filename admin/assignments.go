@@ -24,7 +24,7 @@ type messageQueue struct {
 // AddClientAssignments asks the RocketMQ consumers of a group for their partitions, which they assign on the client
 // side. A member that does not respond is left unchanged.
 func (d *GroupDescription) AddClientAssignments(ctx context.Context, rocket RocketDialer) {
-	if d.Kind != "" || len(d.Members) == 0 {
+	if !d.ClientAssigned() || len(d.Members) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, assignmentTimeout)

@@ -7,12 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/duolog/duolog/kraft/controller"
-	"github.com/duolog/duolog/protocol/mqtt"
 	"github.com/duolog/duolog/protocol/remoting"
 	"github.com/duolog/duolog/rocketcore"
 )
@@ -38,8 +36,8 @@ func (c *Client) GroupStatus(ctx context.Context, rocket RocketDialer, name stri
 	return s, err
 }
 
-// inFlightQueues lists the partitions in which a group has unacknowledged messages. Only share groups and POP groups
-// have any.
+// inFlightQueues lists the partitions in which a group has unacknowledged messages. Only groups that consume through
+// leases have any.
 func inFlightQueues(ctx context.Context, rocket RocketDialer, g *GroupDescription) ([]remoting.LeasedQueue, error) {
 	if !slices.ContainsFunc(g.Offsets, func(p Progress) bool { return p.Metadata == rocketcore.LeaseMetadata }) {
 		return nil, nil
@@ -71,19 +69,15 @@ func inFlightQueues(ctx context.Context, rocket RocketDialer, g *GroupDescriptio
 	return all, nil
 }
 
-// PauseGroup stops delivery to a RocketMQ consumer group until it is resumed. It rejects the groups of other clients,
-// also while they have no members, because those clients would keep consuming.
+// PauseGroup stops delivery to a group until it is resumed. It rejects a group whose clients would keep consuming, also
+// while it has no members.
 func (c *Client) PauseGroup(ctx context.Context, name string) error {
-	if strings.HasPrefix(name, mqtt.SharePrefix) {
-		return conflict("cannot pause group %q: it is an MQTT shared subscription; disconnect its clients instead", name)
-	}
 	g, err := c.DescribeGroup(ctx, name)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return fmt.Errorf("group %q: %w", name, err)
 	}
-	if g.Kind != "" {
-		return conflict("cannot pause group %q: it is a group of Kafka clients, and only RocketMQ consumers can be "+
-			"paused; stop its consumers instead", name)
+	if !g.Pausable() {
+		return conflict("cannot pause group %q: %s", name, g.traits.Unpausable)
 	}
 	return c.AlterGroup(ctx, name, ConfigChange{Name: controller.ConsumeEnable, Value: new("false")})
 }

@@ -4,26 +4,28 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/duolog/duolog/protocol/kafka"
-	"github.com/duolog/duolog/protocol/mqtt"
 )
 
-// Group is an entry in a group listing. Kind is the protocol type: "consumer", "share", "connect", or "" for RocketMQ
-// groups and groups that only commit offsets. Protocol is "classic", "consumer" (KIP-848) or "share" (KIP-932); it is
-// set only in descriptions.
+// Group is an entry in a group listing. Kind is the protocol type, such as "consumer", "share", "connect" or "mqtt",
+// and is "" for RocketMQ groups and groups that only commit offsets. Protocol is "classic", "consumer" (KIP-848) or
+// "share" (KIP-932); it is set only in descriptions. Both are only for display.
 type Group struct {
 	Name     string `json:"group"`
 	Kind     string `json:"kind"`
 	State    string `json:"state"`
 	Protocol string `json:"protocol,omitempty"`
+
+	label string
 }
+
+// Label returns the name of the group's kind for a table, or "" if the group has only offsets.
+func (g Group) Label() string { return g.label }
 
 // GroupDescription describes a group, its members and its offsets.
 type GroupDescription struct {
@@ -32,7 +34,18 @@ type GroupDescription struct {
 	Assignor string     `json:"assignor,omitempty"` // server-side assignor of such a group
 	Members  []Member   `json:"members"`
 	Offsets  []Progress `json:"offsets"`
+	// Incomplete means that the group may have more members, on a node that is unreachable or not upgraded yet.
+	Incomplete bool `json:"incomplete,omitempty"`
+
+	traits kafka.GroupTraits
 }
+
+// Pausable reports whether PauseGroup accepts the group.
+func (d *GroupDescription) Pausable() bool { return d.traits.Unpausable == "" }
+
+// ClientAssigned reports whether the members divide the partitions among themselves; see AddClientAssignments and
+// ConsumerRunningInfo.
+func (d *GroupDescription) ClientAssigned() bool { return d.traits.ClientAssigned }
 
 // Member is a group member. Assigned holds its partitions by topic, if the group's protocol exposes them. Among
 // RocketMQ consumers only orderly consumers have an assignment: the queues that they have locked. AddClientAssignments
@@ -47,8 +60,12 @@ type Member struct {
 	Target   map[string][]int32 `json:"target,omitempty"`  // target assignment, if different from Assigned
 	Pattern  string             `json:"pattern,omitempty"` // subscription regular expression
 
-	topics []string // subscribed topics
+	topics                     []string
+	blocksReset, needsRedirect bool // see kafka.MemberReport
 }
+
+// Topics returns the topics to which the member subscribes by name and without a filter expression.
+func (m *Member) Topics() []string { return m.topics }
 
 // Progress is a group's position in a partition. If the partition no longer exists, End is -1 and Lag is 0. LagMs is
 // the age of the first unconsumed record. If the group has no committed offset, Committed is -1 and Lag counts from the
@@ -72,14 +89,10 @@ func (c *Client) Groups(ctx context.Context, states ...string) (groups []Group, 
 
 // GroupsOf is like Groups but also filters by protocol (classic, consumer, share), if any is given.
 func (c *Client) GroupsOf(ctx context.Context, protocols []string, states ...string) (groups []Group, err error) {
-	var listed kadm.ListedGroups
 	err = retryOnLeaderChange(ctx, electionTimeout, func() error {
-		listed, err = c.admin.ListGroupsByType(ctx, protocols, states...)
+		groups, err = c.listGroups(ctx, protocols, states)
 		return err
 	})
-	for _, g := range listed.Sorted() {
-		groups = append(groups, Group{Name: g.Group, Kind: g.ProtocolType, State: g.State})
-	}
 	return groups, err
 }
 
@@ -98,169 +111,24 @@ func (c *Client) GroupLag(ctx context.Context, name string) (GroupDescription, e
 func (c *Client) describeGroup(ctx context.Context, name string, aged bool) (d GroupDescription, err error) {
 	found := false
 	err = retryOnLeaderChange(ctx, electionTimeout, func() error {
+		r, queryErr := c.queryGroup(ctx, name, kafka.LagQuery{Describe: true, Lag: true})
 		var reads map[string]bool
-		d, reads, err = c.group(ctx, name)
-		if err != nil {
+		if d, reads, err = c.groupOf(ctx, name, r.group); err != nil {
 			return err
 		}
 		found = true
 		slices.SortFunc(d.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
-		progress, reported, err := c.reportedProgress(ctx, name)
-		if reported {
-			d.Offsets = progress
-		} else if err == nil {
-			err = c.deriveProgress(ctx, &d, reads, aged)
+		if r.progress != nil {
+			d.Offsets = r.progress
+		} else if queryErr == nil {
+			return c.deriveProgress(ctx, &d, reads, aged)
 		}
-		return err
+		return queryErr
 	})
 	if found && leaderless(err) {
 		err = nil
 	}
 	return d, err
-}
-
-// group returns a group without its offsets, and its subscribed topics. A topic maps to true if all its subscribers
-// start at the end of partitions that have no committed offset.
-func (c *Client) group(ctx context.Context, name string) (d GroupDescription, reads map[string]bool, err error) {
-	d = GroupDescription{Group: Group{Name: name, Protocol: "classic"}, Members: []Member{}, Offsets: []Progress{}}
-	groups, err := c.admin.DescribeGroups(ctx, name)
-	if err != nil {
-		return d, nil, err
-	}
-	g := groups[name]
-	if g.State == "Dead" && g.Err == nil {
-		g.Err = kerr.GroupIDNotFound
-	}
-	if errors.Is(g.Err, kerr.GroupIDNotFound) && (c.addConsumers(ctx, &d) || c.addShareMembers(ctx, &d)) {
-		return d, d.reads(), nil
-	}
-	if g.Err != nil {
-		return d, nil, responseError(g.Err, g.ErrMessage)
-	}
-	d.Kind, d.State = g.ProtocolType, g.State
-	for i := range g.Members {
-		d.Members = append(d.Members, memberOf(g.ProtocolType, &g.Members[i]))
-	}
-	return d, topicsOf(&g), nil
-}
-
-// addConsumers describes a consumer-protocol group (KIP-848). It returns false if the group is of another type or the
-// brokers do not support the protocol.
-func (c *Client) addConsumers(ctx context.Context, d *GroupDescription) bool {
-	groups, err := c.admin.DescribeConsumerGroups(ctx, d.Name)
-	g, ok := groups[d.Name]
-	if err != nil || !ok || g.Err != nil {
-		return false
-	}
-	d.Kind = "consumer"
-	d.State = g.State
-	d.Protocol = "consumer"
-	d.Epoch = g.Epoch
-	d.Assignor = g.AssignorName
-	for _, from := range g.Members {
-		m := Member{
-			ID: from.MemberID, Client: from.ClientID, Host: from.ClientHost, Epoch: from.MemberEpoch,
-			Assigned: numbersOf(from.Assignment),
-		}
-		if target := numbersOf(from.TargetAssignment); !maps.EqualFunc(target, m.Assigned, slices.Equal) {
-			m.Target = target
-		}
-		if from.InstanceID != nil {
-			m.Instance = *from.InstanceID
-		}
-		if from.SubscribedTopicRegex != nil {
-			m.Pattern = *from.SubscribedTopicRegex
-		}
-		m.topics = from.SubscribedTopics
-		d.Members = append(d.Members, m)
-	}
-	return true
-}
-
-// shareGroup is both the protocol name and the protocol type of share groups.
-const shareGroup = "share"
-
-// addShareMembers describes a share group (KIP-932). It returns false if the group is of another type or the brokers do
-// not support share groups.
-func (c *Client) addShareMembers(ctx context.Context, d *GroupDescription) bool {
-	groups, err := c.admin.DescribeShareGroups(ctx, d.Name)
-	g, ok := groups[d.Name]
-	if err != nil || !ok || g.Err != nil {
-		return false
-	}
-	d.Kind = shareGroup
-	d.State = g.GroupState
-	d.Protocol = shareGroup
-	d.Epoch = g.GroupEpoch
-	d.Assignor = g.Assignor
-	for _, from := range g.Members {
-		d.Members = append(d.Members, Member{
-			ID: from.MemberID, Client: from.ClientID, Host: from.ClientHost, Epoch: from.MemberEpoch,
-			Assigned: numbersOf(from.Assignment), topics: from.SubscribedTopicNames,
-		})
-	}
-	return true
-}
-
-func numbersOf(set kadm.TopicsSet) map[string][]int32 {
-	numbers := map[string][]int32{}
-	for topic, partitions := range set {
-		numbers[topic] = slices.Sorted(maps.Keys(partitions))
-	}
-	return numbers
-}
-
-// reads returns the topics that members subscribe to or are assigned.
-func (d *GroupDescription) reads() map[string]bool {
-	reads := map[string]bool{}
-	for i := range d.Members {
-		for _, t := range d.Members[i].topics {
-			reads[t] = false
-		}
-		for t := range d.Members[i].Assigned {
-			reads[t] = false
-		}
-	}
-	return reads
-}
-
-func memberOf(protocolType string, from *kadm.DescribedGroupMember) Member {
-	m := Member{ID: from.MemberID, Client: from.ClientID, Host: from.ClientHost}
-	if from.InstanceID != nil {
-		m.Instance = *from.InstanceID
-	}
-	if assigned, ok := from.Assigned.AsConsumer(); ok { // other protocols have their own assignment format
-		m.Assigned = map[string][]int32{}
-		for _, t := range assigned.Topics {
-			m.Assigned[t.Topic] = t.Partitions
-		}
-	} else if raw, ok := from.Assigned.Raw(); ok {
-		m.Assigned, _ = kafka.Assigned(protocolType, raw)
-	}
-	return m
-}
-
-// topicsOf returns a group's subscribed topics. A topic maps to true if all its subscribers start at the end of
-// partitions that have no committed offset.
-func topicsOf(g *kadm.DescribedGroup) map[string]bool {
-	fromEnd := map[string]bool{}
-	for i := range g.Members {
-		topics, end := subscription(g.ProtocolType, &g.Members[i].Join)
-		for _, t := range topics {
-			others, known := fromEnd[t]
-			fromEnd[t] = end && (others || !known)
-		}
-	}
-	return fromEnd
-}
-
-// subscription returns a member's subscribed topics. RocketMQ consumers have no protocol type.
-func subscription(protocolType string, joined *kadm.GroupMemberMetadata) (topics []string, fromEnd bool) {
-	if s, ok := joined.AsConsumer(); ok {
-		return s.Topics, string(s.UserData) == kafka.FromEnd
-	}
-	raw, _ := joined.Raw()
-	return kafka.Subscribed(protocolType, raw)
 }
 
 // CommitOffsets commits offsets for a group that has no members, by topic and partition.
@@ -278,9 +146,8 @@ func (c *Client) CommitOffsets(ctx context.Context, group string, offsets map[st
 
 // DeleteGroup deletes a group that has no members, with its offsets.
 func (c *Client) DeleteGroup(ctx context.Context, name string) error {
-	if strings.HasPrefix(name, mqtt.SharePrefix) { // its members are unknown to the coordinator
-		return conflict("the group is an MQTT shared subscription, which ends when its last session unsubscribes " +
-			"(duolog mqtt session unsubscribe)")
+	if err := c.checkLegacyDelete(ctx, name); err != nil {
+		return err
 	}
 	response, err := c.admin.DeleteGroup(ctx, name)
 	return responseError(err, response.ErrMessage)
@@ -302,7 +169,8 @@ func (c *Client) Committed(ctx context.Context, group, topic string) (Cursor, er
 // Commit sets a group's offsets in a topic. It rejects a group with active members, because RocketMQ consumers would
 // silently overwrite the offsets.
 func (c *Client) Commit(ctx context.Context, group, topic string, at Cursor) error {
-	g, _, err := c.group(ctx, group)
+	r, _ := c.queryGroup(ctx, group, kafka.LagQuery{Describe: true}) // without a report, groupOf meets the same error
+	g, _, err := c.groupOf(ctx, group, r.group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // deriveProgress sets a group's progress from standard requests, for brokers that do not report it; see
-// reportedProgress.
+// queryGroup.
 func (c *Client) deriveProgress(ctx context.Context, d *GroupDescription, reads map[string]bool, aged bool) error {
 	name := d.Name
 	committed, err := c.admin.FetchOffsets(ctx, name)

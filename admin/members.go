@@ -12,23 +12,6 @@ import (
 	"github.com/duolog/duolog/protocol/remoting/client"
 )
 
-// SubscribedTopics returns the topics to which each member of a Kafka group subscribes by name, by member id.
-func (c *Client) SubscribedTopics(ctx context.Context, d *GroupDescription) (map[string][]string, error) {
-	topics := map[string][]string{}
-	if d.Protocol != "classic" || len(d.Members) == 0 {
-		for i := range d.Members {
-			topics[d.Members[i].ID] = d.Members[i].topics
-		}
-		return topics, nil
-	}
-	groups, err := c.admin.DescribeGroups(ctx, d.Name)
-	g := groups[d.Name]
-	for i := range g.Members {
-		topics[g.Members[i].MemberID], _ = subscription(g.ProtocolType, &g.Members[i].Join)
-	}
-	return topics, err
-}
-
 // RunningInfo is the state that a RocketMQ consumer reports about itself (class ConsumerRunningInfo).
 type RunningInfo struct {
 	Properties map[string]string `json:"properties"`

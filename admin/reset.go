@@ -28,11 +28,11 @@ type Reset struct {
 	DryRun bool               `json:"dryRun,omitempty"`
 
 	rocket  *client.Client // used with Stored; the Kafka protocol has no store time
-	running bool           // set by plan: the group has RocketMQ consumers
+	running bool           // set by plan: the group has members that must be redirected
 	absent  bool           // set by plan: it may have some that are not members at present
 }
 
-// ResetGroup resets the offsets of a group that has no Kafka members. RocketMQ consumers may keep running.
+// ResetGroup resets the offsets of a group. It is rejected while the group has members that would overwrite them.
 func (c *Client) ResetGroup(ctx context.Context, rocket RocketDialer, group string, r Reset) (moves []Move, err error) {
 	switch {
 	case r.To == "earliest", r.To == "latest", r.To == "shift" && r.Shift != nil:
@@ -118,13 +118,12 @@ func (r *Reset) plan(ctx context.Context, c *Client, group string) ([]Move, erro
 	switch {
 	case err != nil && !errors.Is(err, kerr.GroupIDNotFound):
 		return nil, err
-	// The member id of a RocketMQ consumer is its client id. Those of Kafka members contain a UUID.
-	case slices.ContainsFunc(g.Members, func(m Member) bool { return m.ID != m.Client }):
+	case slices.ContainsFunc(g.Members, func(m Member) bool { return m.blocksReset }):
 		return nil, conflict("the group has %s, which would overwrite the offsets; stop them first",
 			text.Count(len(g.Members), "member"))
 	}
-	r.running = len(g.Members) > 0
-	r.absent = g.Kind == "" && len(g.Offsets) > 0
+	r.running = slices.ContainsFunc(g.Members, func(m Member) bool { return m.needsRedirect })
+	r.absent = g.traits.RedirectAbsent && len(g.Offsets) > 0
 	wanted := map[string][]int32{}
 	maps.Copy(wanted, r.Topics)
 	committed := map[string]map[int32]int64{}

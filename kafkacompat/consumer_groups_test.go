@@ -177,7 +177,7 @@ func TestConsumerGroupsAreDescribed(t *testing.T) {
 			req.StatesFilter = []string{filter[1]}
 		}
 		if listed := roundTrip(t, c, req, 5, kmsg.NewPtrListGroupsResponse()).Groups; len(listed) != want ||
-			want > 0 && listed[0].GroupType != consumerType {
+			want > 0 && listed[0].GroupType != "consumer" {
 			t.Errorf("%v: %+v", filter, listed)
 		}
 	}

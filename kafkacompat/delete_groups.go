@@ -2,7 +2,6 @@ package kafkacompat
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,20 +10,23 @@ import (
 	"github.com/duolog/duolog/rocketcore/group"
 )
 
-// DeleteGroups, v0-v3 (KIP-229): deletes empty groups and their offsets. RocketMQ groups and members are treated like
-// Kafka's.
+// DeleteGroups, v0-v3 (KIP-229): deletes empty groups and their offsets. The groups and members of other protocols
+// are treated like Kafka's.
 //
 // v2 flexible; v3 error messages. v1 changes only throttling.
 
 func (f *Front) deleteGroups(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.DeleteGroupsRequest)
 	resp := kmsg.NewPtrDeleteGroupsResponse()
+	// Only a group whose members are on other nodes makes the handler wait.
+	preparing, cancel := context.WithTimeout(r.Conn.Context(), f.options().RequestTimeout)
+	defer cancel()
 	var deletions []*deletion
 	for _, name := range distinct(req.Groups) {
 		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: name})
 		host, err := f.svc.Coordinators.GroupHost(name)
 		if err == nil {
-			err = checkNoRocketMQConsumers(host, name)
+			err = f.svc.Groups.PrepareDelete(preparing, name)
 		}
 		if err != nil {
 			setGroupDeleteResult(&resp.Groups[len(resp.Groups)-1], err)
@@ -47,14 +49,6 @@ func (f *Front) deleteGroups(r *kafka.Request) kafka.Reply {
 		}
 		return resp, nil
 	})
-}
-
-// checkNoRocketMQConsumers rejects a group that has RocketMQ members.
-func checkNoRocketMQConsumers(host *group.Host, name string) error {
-	if d, _ := host.Describe(name); len(d.Consumers) > 0 {
-		return fmt.Errorf("%w: %d RocketMQ consumers", group.ErrNonEmptyGroup, len(d.Consumers))
-	}
-	return nil // the deletion reports any other error
 }
 
 // deletion holds the groups that one coordinator must delete.

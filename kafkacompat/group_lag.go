@@ -11,11 +11,14 @@ import (
 	"github.com/duolog/duolog/service/lag"
 )
 
-// queriesLag reports whether duolog's tools ask for a group's lag; see kafka.LagQuery.
-func queriesLag(req *kmsg.OffsetFetchRequest) bool {
+// lagQueryOf returns the extension with which duolog's tools ask about a group, or the zero value.
+func lagQueryOf(req *kmsg.OffsetFetchRequest) kafka.LagQuery {
 	var query kafka.LagQuery
-	_, err := kafka.Extension(&req.UnknownTags, &query)
-	return err == nil && query.Lag && req.Version >= 8 && len(req.Groups) == 1 && req.Groups[0].Topics == nil
+	oneWholeGroup := req.Version >= 8 && len(req.Groups) == 1 && req.Groups[0].Topics == nil
+	if _, err := kafka.Extension(&req.UnknownTags, &query); err != nil || !oneWholeGroup {
+		return kafka.LagQuery{}
+	}
+	return query
 }
 
 // addLag replaces the offsets in a response with the group's lag. Each topic has its own extension, so that the guard

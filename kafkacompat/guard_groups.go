@@ -81,6 +81,7 @@ func guardOffsetFetch(a *accessChecker, r *kafka.Request) ruling {
 		for i := range resp.Groups {
 			g := &resp.Groups[i]
 			if req.Groups[i].Topics == nil {
+				a.omitReportedTopics(g)
 				g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
 					return a.hidesTopic(t.Topic)
 				})

@@ -1,6 +1,7 @@
 package kafkacompat
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/duolog/duolog/protocol/kafka"
 	"github.com/duolog/duolog/rocketcore/group"
+	"github.com/duolog/duolog/service/groups"
 )
 
 // ListGroups, v0-v5: the groups that this node coordinates, including RocketMQ groups that have committed offsets or
@@ -16,53 +18,97 @@ import (
 // v3 flexible; v4 state filter (KIP-518); v5 type filter (KIP-848). States and types are compared case-insensitively;
 // an unknown name matches nothing. v1 and v2 change only throttling.
 
-// Group types.
-const (
-	classicType  = "classic"
-	consumerType = "consumer"
-	shareType    = "share"
-)
-
+// typeOf returns a group's type in Kafka's terms.
 func typeOf(l *group.Listed) string {
 	switch {
 	case l.Consumer:
-		return consumerType
+		return groups.Consumer
 	case l.Share:
-		return shareType
+		return groups.Share
 	}
-	return classicType
+	return groups.Classic
 }
 
 func (f *Front) listGroups(r *kafka.Request) kafka.Reply {
 	req := r.Body.(*kmsg.ListGroupsRequest)
 	resp := kmsg.NewPtrListGroupsResponse()
 	resp.Groups = []kmsg.ListGroupsResponseGroup{}
-	states := statesNamed(req.StatesFilter)
-	if len(req.StatesFilter) > 0 && len(states) == 0 {
+	filter := groupFilter{states: statesNamed(req.StatesFilter), types: req.TypesFilter}
+	if len(req.StatesFilter) > 0 && len(filter.states) == 0 {
 		return kafka.Now(resp)
 	}
-	types := map[string]bool{}
-	for _, kind := range []string{classicType, consumerType, shareType} {
-		types[kind] = matchesType(req.TypesFilter, kind)
+	var listed []group.Listed
+	listed, resp.ErrorCode = f.coordinatedGroups()
+	var query kafka.GroupListQuery
+	if _, err := kafka.Extension(&req.UnknownTags, &query); err == nil && query.AllKinds {
+		return kafka.Deferred(func(ctx context.Context) (kafka.Response, error) {
+			f.addAllKinds(ctx, resp, listed, &filter)
+			return resp, ctx.Err()
+		})
 	}
-	for _, host := range f.svc.Coordinators.GroupHosts() {
-		listed, err := host.List(states)
-		if code := coordinatorCode(err); code == notCoordinator {
-			continue // another node lists this shard's groups
-		} else if code != none {
-			resp.ErrorCode, resp.Groups = code, []kmsg.ListGroupsResponseGroup{}
-			break
-		}
-		for _, l := range listed {
-			if !types[typeOf(&l)] {
-				continue
-			}
+	for i := range listed {
+		if l := &listed[i]; filter.accepts(l.State, typeOf(l)) {
 			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
-				Group: l.Group, ProtocolType: l.ProtocolType, GroupState: l.State.String(), GroupType: typeOf(&l),
+				Group: l.Group, ProtocolType: l.ProtocolType, GroupState: l.State.String(), GroupType: typeOf(l),
 			})
 		}
 	}
 	return kafka.Now(resp)
+}
+
+// coordinatedGroups lists the groups of all coordinators on this node, or none if one of them cannot list its own.
+func (f *Front) coordinatedGroups() (all []group.Listed, _ Code) {
+	for _, host := range f.svc.Coordinators.GroupHosts() {
+		listed, err := host.List(nil)
+		switch code := coordinatorCode(err); code {
+		case none:
+			all = append(all, listed...)
+		case notCoordinator: // another node lists this shard's groups
+		default:
+			return nil, code
+		}
+	}
+	return all, none
+}
+
+// addAllKinds lists groups for duolog's tools; see kafka.GroupListQuery.
+func (f *Front) addAllKinds(
+	ctx context.Context, resp *kmsg.ListGroupsResponse, listed []group.Listed, filter *groupFilter,
+) {
+	for _, e := range f.svc.Groups.Count(ctx, listed) {
+		traits := f.svc.Groups.Traits(&e.Listed)
+		if !filter.accepts(e.State, traits.Protocol) {
+			continue
+		}
+		out := kmsg.ListGroupsResponseGroup{
+			Group: e.Group, ProtocolType: traits.ProtocolType, GroupState: e.State.String(), GroupType: traits.Protocol,
+		}
+		_ = kafka.SetExtension(&out.UnknownTags, kafka.GroupLabel{Label: traits.Label}) // a string always encodes
+		resp.Groups = append(resp.Groups, out)
+	}
+}
+
+// groupFilter selects groups by state and type. An empty list accepts all values.
+type groupFilter struct {
+	states []group.State
+	types  []string
+	// matched caches the result for each type, because the client decides the length of types.
+	matched map[string]bool
+}
+
+func (f *groupFilter) accepts(state group.State, groupType string) bool {
+	if len(f.states) > 0 && !slices.Contains(f.states, state) {
+		return false
+	}
+	if f.matched == nil {
+		f.matched = map[string]bool{}
+	}
+	matches, known := f.matched[groupType]
+	if !known {
+		matches = matchesType(f.types, groupType)
+		f.matched[groupType] = matches
+	}
+	return matches
 }
 
 // statesNamed returns each state at most once, because every group is compared with the result.

@@ -58,7 +58,11 @@ func (f *Front) offsetFetch(r *kafka.Request) kafka.Reply {
 			}
 			resp.Groups[i] = x.group(ctx, hosts[i], errs[i], &groups[i])
 		}
-		if queriesLag(req) {
+		query := lagQueryOf(req)
+		if query.Describe {
+			x.addReport(ctx, &resp.Groups[0])
+		}
+		if query.Lag {
 			x.addLag(ctx, resp)
 		} else {
 			x.passDeleted(ctx, groups, resp)

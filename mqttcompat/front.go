@@ -60,6 +60,7 @@ func New(svc *service.Service, o Options) *Front {
 		Service: svc, PublishWill: f.publishWill, Options: func() *cluster.Options { return &f.options().Options },
 	})
 	svc.Ordering.StoresMQTT = f.storesMessages
+	svc.Groups.Register(newShareGroups(f))
 	f.control = rpc.Provide(svc.Calls, "mqtt control", f.serveControl)
 	svc.Metrics.GaugeFunc("duolog_mqtt_queued_bytes", "Size of the queued and in-flight messages of connected clients.",
 		func() float64 { return float64(f.queuedBytes.Load()) })

@@ -100,6 +100,15 @@ func (f *Front) Serve(c *wire.Conn) error {
 	}
 }
 
+// host returns the client's address without the port.
+func (s *session) host() string {
+	address := s.caller.Remote.String()
+	if host, _, err := net.SplitHostPort(address); err == nil {
+		return host
+	}
+	return address
+}
+
 // read returns the next packet. With a decoding error, the packet may be partial.
 func (s *session) read() (mqtt.Packet, wire.Frame, error) {
 	frame, err := s.conn.ReadDelimited(s.keepAlive, s.packetSize)

@@ -108,7 +108,7 @@ const (
 	maxAcquired = 1024
 	// releaseDelay is how long a message that this node's members cannot receive is left to other nodes.
 	releaseDelay = time.Second
-	// shareRetry is the pause after a failed acquisition, and between checks of members without room or permission.
+	// shareRetry is the pause after a failed acquisition, and between checks of a share that cannot receive.
 	shareRetry = 250 * time.Millisecond
 )
 
@@ -183,6 +183,7 @@ func (p *pump) acquire(ctx context.Context) {
 		p.mu.Unlock()
 		p.wake.Notify()
 	}()
+	started := false
 	for ctx.Err() == nil {
 		changed, room := p.changed.Next(), 0
 		members, needed := p.readers()
@@ -192,7 +193,9 @@ func (p *pump) acquire(ctx context.Context) {
 		for i := 0; i < len(members) && room < maxAcquired; i++ {
 			room += members[i].room()
 		}
-		if room == 0 {
+		// The first acquisition commits the start offset, without which a paused group would have no lag.
+		paused := started && cluster.Paused(p.front.svc.Image(), p.name)
+		if room == 0 || paused {
 			access.Sleep(ctx, shareRetry, changed)
 			continue
 		}
@@ -203,6 +206,7 @@ func (p *pump) acquire(ctx context.Context) {
 			cluster.Sleep(ctx, shareRetry)
 			continue
 		}
+		started = true
 		members, needed = p.readers() // they may have changed during the wait
 		p.deal(&leased, members)
 		if !needed {

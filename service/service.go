@@ -17,6 +17,7 @@ import (
 	"github.com/duolog/duolog/service/coordinator"
 	"github.com/duolog/duolog/service/deadletter"
 	"github.com/duolog/duolog/service/env"
+	"github.com/duolog/duolog/service/groups"
 	"github.com/duolog/duolog/service/lag"
 	"github.com/duolog/duolog/service/lease"
 	"github.com/duolog/duolog/service/move"
@@ -49,6 +50,8 @@ type Service struct {
 	Coordinators *coordinator.Service
 	// Ordering keeps messages in order when their topic grows.
 	Ordering *topics.Ordering
+	// Groups presents all kinds of groups in one form.
+	Groups *groups.Service
 	// Lag computes the progress of groups.
 	Lag *lag.Service
 	// Moves moves partitions between shards.
@@ -75,7 +78,8 @@ func New(c Config) (*Service, error) {
 	s.Consume = consume.New(s.Router, s.Guard, s.Offsets, s.Leases, s.Traffic)
 	s.Produce = produce.New(s.Router, s.Guard, s.DeadLetters, s.Traffic)
 	s.Coordinators = coordinator.New(e)
-	s.Lag = lag.New(e, s.Offsets, s.Coordinators)
+	s.Groups = groups.New(c.Node, s.Coordinators)
+	s.Lag = lag.New(e, s.Offsets, s.Groups)
 	s.Produce.Verifier, s.Consume.Claimer = s.Coordinators, s.Coordinators
 	s.Forwarded = e.Metrics.Counter("duolog_rocketmq_relayed_requests_total",
 		"Requests forwarded to the node that leads their broker.")

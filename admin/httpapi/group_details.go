@@ -13,10 +13,12 @@ import (
 
 type groupDetails struct {
 	admin.GroupStatus
-	Type          string         `json:"type,omitempty"`
-	Subscriptions []subscription `json:"subscriptions"`
-	Operations    operations     `json:"operations"`
-	TopicNames    topicNames     `json:"topicNames,omitempty"`
+	Type           string         `json:"type,omitempty"`
+	Subscriptions  []subscription `json:"subscriptions"`
+	Operations     operations     `json:"operations"`
+	TopicNames     topicNames     `json:"topicNames,omitempty"`
+	CanPause       bool           `json:"pausable"`
+	HasRunningInfo bool           `json:"runningInfo"`
 }
 
 // subscription is a topic and a filter, with the members that use them.
@@ -37,24 +39,25 @@ func getGroup(c *call, k *admin.Client, in ofGroup) (out groupDetails, err error
 		return out, err
 	}
 	out.Paused = isPaused(c.node.Image(), in.Group) // GroupStatus requires DescribeConfigs for this
+	out.CanPause, out.HasRunningInfo = out.Pausable(), out.ClientAssigned()
 	out.Operations = c.operationsOn(image.GroupResource, in.Group)
 	groups, _ := c.node.Groups(c.caller)
 	var conflicts []string
 	if i := slices.IndexFunc(groups, func(g stats.GroupStats) bool { return g.Name == in.Group }); i >= 0 {
 		out.Type, conflicts = groups[i].Type, groups[i].Conflicts
 	}
-	out.Subscriptions, err = subscriptionsOf(c, k, &out.GroupDescription, conflicts)
+	out.Subscriptions = subscriptionsOf(c, &out.GroupDescription, conflicts)
 	for _, p := range out.Offsets {
 		c.addNames(&out.TopicNames, p.Topic)
 	}
 	for i := range out.Members {
 		c.addNames(&out.TopicNames, slices.Collect(maps.Keys(out.Members[i].Assigned))...)
 	}
-	return out, err
+	return out, nil
 }
 
 // subscriptionsOf merges equal subscriptions of a group's members. It omits hidden topics.
-func subscriptionsOf(c *call, k *admin.Client, g *admin.GroupDescription, conflicts []string) ([]subscription, error) {
+func subscriptionsOf(c *call, g *admin.GroupDescription, conflicts []string) []subscription {
 	members := map[subscriptionKey][]string{}
 	add := func(member, topic, expressionType, expression string) {
 		if !c.hidesTopic(topic) {
@@ -65,15 +68,9 @@ func subscriptionsOf(c *call, k *admin.Client, g *admin.GroupDescription, confli
 	for _, s := range c.node.Subscriptions(g.Name) {
 		add(s.Member, s.Topic, s.ExpressionType, s.Expression)
 	}
-	if g.Kind != "" {
-		byMember, err := k.SubscribedTopics(c.ctx, g)
-		if err != nil {
-			return nil, err
-		}
-		for member, topics := range byMember {
-			for _, topic := range topics {
-				add(member, topic, "", "")
-			}
+	for i := range g.Members {
+		for _, topic := range g.Members[i].Topics() {
+			add(g.Members[i].ID, topic, "", "")
 		}
 	}
 	conflicting := map[string]bool{}
@@ -89,7 +86,7 @@ func subscriptionsOf(c *call, k *admin.Client, g *admin.GroupDescription, confli
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), slices.Compare(a.Members, b.Members),
 			cmp.Compare(a.Expression, b.Expression))
 	})
-	return all, nil
+	return all
 }
 
 type ofConsumer struct {

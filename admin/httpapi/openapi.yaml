@@ -2010,7 +2010,7 @@ components:
       required: [group, type, state, members, topics, lag, lagMs, skipped, paused]
       properties:
         group: {type: string}
-        type: {type: string, enum: [classic, consumer, share, rocketmq, pop, offsets], description: "consumer is the KIP-848 protocol. A group of type offsets has only committed offsets"}
+        type: {type: string, enum: [classic, consumer, share, rocketmq, pop, mqtt, offsets], description: "consumer is the KIP-848 protocol. A group of type offsets has only committed offsets"}
         state: {type: string, description: "Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning or Reconciling"}
         members: {type: integer}
         topics: {type: integer}
@@ -2021,10 +2021,10 @@ components:
         clash: {type: boolean, description: The members have inconsistent subscriptions}
     Group:
       type: object
-      required: [group, kind, state, members, offsets, subscriptions, operations]
+      required: [group, kind, state, members, offsets, pausable, runningInfo, subscriptions, operations]
       properties:
         group: {type: string}
-        kind: {type: string, description: Kafka's protocol type. Empty for RocketMQ's groups}
+        kind: {type: string, description: "Kafka's protocol type, or mqtt for a shared subscription. Empty for RocketMQ's groups"}
         state: {type: string}
         protocol: {type: string, enum: [classic, consumer, share]}
         epoch: {type: integer}
@@ -2033,7 +2033,10 @@ components:
         offsets: {type: array, items: {$ref: "#/components/schemas/Progress"}}
         paused: {type: boolean}
         lent: {type: array, items: {$ref: "#/components/schemas/Lent"}}
-        type: {type: string, enum: [classic, consumer, share, rocketmq, pop, offsets], description: As in the group list}
+        type: {type: string, enum: [classic, consumer, share, rocketmq, pop, mqtt, offsets], description: As in the group list}
+        incomplete: {type: boolean, description: The group may have more members on a node that is unreachable or not upgraded yet}
+        pausable: {type: boolean, description: The group can be paused}
+        runningInfo: {type: boolean, description: The members report their state on request}
         subscriptions: {type: array, items: {$ref: "#/components/schemas/Subscription"}}
         operations: {$ref: "#/components/schemas/Operations", description: On the group}
         topicNames: {$ref: "#/components/schemas/TopicNames"}

@@ -1,12 +1,8 @@
 package stats
 
 import (
-	"slices"
-
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcompat/clients"
-	"github.com/duolog/duolog/rocketcore"
-	"github.com/duolog/duolog/rocketcore/group"
 )
 
 // GroupStats summarizes a group.
@@ -37,19 +33,17 @@ func (s *Collector) groupStats() (all []GroupStats) {
 		c.sync[shard] = 0
 	}
 	at := map[string]int{}
-	for _, l := range s.service.Coordinators.Groups() {
-		store, ok := led[c.img.Slot(l.Group)]
-		if !ok {
+	for _, l := range s.service.Groups.List(s.ctx) {
+		if _, ok := led[c.img.Slot(l.Group)]; !ok {
 			continue
 		}
 		c.countGroup(l.Group, maxReportedLags)
 		c.committed = c.committed[:0] // partitions are not reported
 		at[l.Group] = len(all)
 		g := GroupStats{
-			Name: l.Group, Type: groupType(&l, store.Offsets()), State: l.State.String(),
-			Members: l.Members + l.Consumers,
+			Name: l.Group, Type: s.service.Groups.Traits(&l.Listed).Type, State: l.State.String(), Members: l.Size,
 		}
-		if l.Consumers > 1 {
+		if l.Size > 1 {
 			g.Conflicts = s.registry.ConflictingTopics(l.Group)
 			g.Clash = len(g.Conflicts) > 0
 		}
@@ -66,22 +60,4 @@ func (s *Collector) groupStats() (all []GroupStats) {
 // Subscriptions lists the subscriptions of a group's RocketMQ consumers, which every node knows.
 func (s *Collector) Subscriptions(group string) []clients.Subscription {
 	return s.registry.Subscriptions(group)
-}
-
-func groupType(l *group.Listed, committed *rocketcore.Offsets) string {
-	switch {
-	case l.Share:
-		return "share"
-	case l.Consumer:
-		return "consumer"
-	case l.ProtocolType != "":
-		return "classic"
-	case slices.ContainsFunc(committed.OfGroup(l.Group), func(o rocketcore.CommittedOffset) bool {
-		return o.Metadata == rocketcore.LeaseMetadata
-	}):
-		return "pop"
-	case l.Consumers > 0:
-		return "rocketmq"
-	}
-	return "offsets"
 }

@@ -245,7 +245,10 @@ func (c *scrape) countDeliveries(shown map[message.TopicID]string, limit int) {
 
 // countGroups collects the first groups in name order.
 func (c *scrape) countGroups(limit int) {
-	sizes := c.service.Coordinators.GroupSizes()
+	sizes := map[string]int{}
+	for _, e := range c.service.Groups.List(c.ctx) {
+		sizes[e.Group] = e.Size
+	}
 	names := slices.Sorted(maps.Keys(sizes))
 	for _, name := range names {
 		if len(c.groups) == limit || len(c.lags) == limit {

@@ -159,13 +159,8 @@ func withSkipped[T any](shown bool, skipped T, cells ...T) []T {
 	return cells
 }
 
-// kind formats a group's kind for a table. Only RocketMQ consumers make a group active without a protocol type.
-func kind(g admin.Group) string {
-	if g.Kind == "" && strings.HasPrefix(g.State, "Stable") {
-		return "rocketmq"
-	}
-	return output.OrDash(g.Kind)
-}
+// kind formats a group's kind for a table.
+func kind(g admin.Group) string { return output.OrDash(g.Label()) }
 
 func newGroupDescribe(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{

@@ -72,11 +72,11 @@ func newGroupPause(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "pause NAME",
 		Example: "  duolog group pause billing",
-		Short:   "Pause delivery to a RocketMQ consumer group",
-		Long: `Pause delivery to a RocketMQ consumer group until it is resumed. Members stay connected, offsets are
-kept, and lag grows.
+		Short:   "Pause delivery to a RocketMQ consumer group or an MQTT shared subscription",
+		Long: `Pause delivery to a RocketMQ consumer group or an MQTT shared subscription until it is resumed. Members
+stay connected, offsets are kept, and lag grows.
 
-The groups of Kafka clients and MQTT shared subscriptions cannot be paused, even while they have no members.`,
+The groups of Kafka clients cannot be paused, even while they have no members.`,
 		Args: cli.Exactly("a group name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return env.Call(cmd, func(ctx context.Context, c *admin.Client) error {

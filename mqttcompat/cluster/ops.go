@@ -32,6 +32,8 @@ const (
 	Locate
 	// Leave removes Owner from Groups.
 	Leave
+	// Restart moves the first offsets of the shared subscriptions Groups to Starts.
+	Restart
 )
 
 // Operations on the shard of a client id.

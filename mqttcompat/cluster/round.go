@@ -177,6 +177,8 @@ func (r *round) apply(op *Op, result *Result, budget *responseBudget) {
 		r.reads = append(r.reads, func() { r.scan(op, result, budget) })
 	case Leave:
 		r.second = append(r.second, func() { r.leaveGroups(op) })
+	case Restart:
+		r.second = append(r.second, func() { r.restart(op, result) })
 	case Claim:
 		r.claim(op, result, budget)
 	case Save, Close:

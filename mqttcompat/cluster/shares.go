@@ -1,9 +1,12 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -85,6 +88,41 @@ func (r *round) addStarts(group string, offsets Positions) {
 	if len(starts) > known {
 		r.setStarts(group, starts)
 	}
+}
+
+// Restart makes a shared subscription skip the records that its partitions have now. It has no effect on a subscription
+// without members.
+func (c *Cluster) Restart(ctx context.Context, group string, partitions []Queue) (err error) {
+	byShard := map[image.ShardID][]Start{}
+	for _, q := range partitions {
+		if shard := c.ShardOfQueue(q); shard != image.NoShard {
+			byShard[shard] = append(byShard[shard], Start{Queue: q, Time: AtEnd})
+		}
+	}
+	for _, shard := range slices.Sorted(maps.Keys(byShard)) {
+		result := c.Begin(shard, Op{Kind: Restart, Groups: []string{group}, Starts: byShard[shard]})(ctx)
+		err = cmp.Or(err, result.Err())
+	}
+	return err
+}
+
+func (r *round) restart(op *Op, result *Result) {
+	r.locate(&Op{Starts: op.Starts}, result)
+	for _, group := range op.Groups {
+		if result.Status != OK || r.members[group] == 0 {
+			continue
+		}
+		others := slices.DeleteFunc(slices.Clone(r.startsOf(group)), func(at Position) bool {
+			_, replaced := result.Offsets.Of(at.Queue)
+			return replaced
+		})
+		r.setStarts(group, append(others, result.Offsets...))
+	}
+}
+
+// Paused reports whether an operator has paused a shared subscription.
+func Paused(img *image.Image, group string) bool {
+	return route.GroupConfigs(img, group)[controller.ConsumeEnable] == "false"
 }
 
 func (r *round) leaveGroups(op *Op) {
@@ -239,8 +277,10 @@ func (m *member) Acquisition(int) (rocketcore.Acquisition, bool) {
 			size += r.MaxBytes()
 			return rocketcore.Take
 		},
-	}, true
+	}, !m.paused() // a pause also holds for an acquisition that was already waiting
 }
+
+func (m *member) paused() bool { return Paused(m.cluster.svc.Image(), m.request.Group) }
 
 func (m *member) Finish() bool {
 	for _, r := range m.source.Acquired.Records {
@@ -248,7 +288,7 @@ func (m *member) Finish() bool {
 			m.leased.Offsets, m.leased.Records = append(m.leased.Offsets, r.Offset), append(m.leased.Records, record)
 		}
 	}
-	return len(m.leased.Offsets) > 0 || m.source.Err != nil
+	return len(m.leased.Offsets) > 0 || m.source.Err != nil || m.paused()
 }
 
 func (m *member) Changed() <-chan struct{} { return nil }

@@ -1,9 +1,11 @@
 package kafka
 
-// LagQuery extends an OffsetFetch request for all topics of one group, and its response. A node that knows it returns
-// it in the response, and gives each topic a TopicLag instead of partitions.
+// LagQuery extends an OffsetFetch request for all topics of one group, and its response.
 type LagQuery struct {
+	// Lag makes a node return the query in the response, and give each topic a TopicLag instead of partitions.
 	Lag bool `json:"lag"`
+	// Describe makes a node give the group a GroupReport.
+	Describe bool `json:"describe,omitempty"`
 	// Incomplete is set in a response that lacks the figures of some partitions, because they have no leader.
 	Incomplete bool `json:"incomplete,omitempty"`
 }

@@ -257,12 +257,3 @@ func (c *Service) Groups() (all []group.Listed) {
 	}
 	return all
 }
-
-// GroupSizes returns the member count of each group that this node coordinates.
-func (c *Service) GroupSizes() map[string]int {
-	sizes := map[string]int{}
-	for _, l := range c.Groups() {
-		sizes[l.Group] = l.Members + l.Consumers
-	}
-	return sizes
-}

@@ -13,8 +13,8 @@ import (
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore/group"
 	"github.com/duolog/duolog/rocketcore/message"
-	"github.com/duolog/duolog/service/coordinator"
 	"github.com/duolog/duolog/service/env"
+	"github.com/duolog/duolog/service/groups"
 	"github.com/duolog/duolog/service/offsets"
 	"github.com/duolog/duolog/service/route"
 	"github.com/duolog/duolog/service/rpc"
@@ -22,16 +22,16 @@ import (
 
 // Service computes the progress of groups.
 type Service struct {
-	env          *env.Env
-	offsets      *offsets.Service
-	coordinators *coordinator.Service
-	measure      *rpc.Method[[]Position, []*Lag]
-	members      *rpc.Method[membersRequest, Membership]
+	env     *env.Env
+	offsets *offsets.Service
+	groups  *groups.Service
+	measure *rpc.Method[[]Position, []*Lag]
+	members *rpc.Method[membersRequest, Membership]
 }
 
 // New returns the service, which other nodes can call from then on.
-func New(e *env.Env, o *offsets.Service, c *coordinator.Service) *Service {
-	s := &Service{env: e, offsets: o, coordinators: c}
+func New(e *env.Env, o *offsets.Service, g *groups.Service) *Service {
+	s := &Service{env: e, offsets: o, groups: g}
 	s.measure = rpc.Provide(e.Calls, "lag", s.serveMeasure).Bulk()
 	s.members = rpc.Provide(e.Calls, "group members", s.serveMembers).Bulk()
 	return s

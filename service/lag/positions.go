@@ -2,10 +2,8 @@ package lag
 
 import (
 	"context"
-	"errors"
 	"slices"
 
-	"github.com/duolog/duolog/kraft/controller"
 	"github.com/duolog/duolog/kraft/image"
 	"github.com/duolog/duolog/rocketcore"
 	"github.com/duolog/duolog/rocketcore/group"
@@ -67,51 +65,15 @@ func (s *Service) serveMembers(_ context.Context, _ rpc.Origin, r *membersReques
 }
 
 func (s *Service) localMembers(name string) (Membership, error) {
-	host, err := s.coordinators.GroupHost(name)
-	if err != nil {
+	state, err := s.groups.State(name)
+	if err != nil || state.State == group.Dead {
 		return Membership{}, err
 	}
-	d, err := host.Describe(name)
-	if errors.Is(err, group.ErrUnknownGroup) {
-		return Membership{}, nil
-	}
-	if err != nil {
-		return Membership{}, err
-	}
-	m := Membership{Topics: map[string]message.Offset{}}
-	for _, member := range d.Members {
+	m := Membership{Topics: s.groups.Subscriptions(state)}
+	for _, member := range state.Members {
 		m.Kafka = append(m.Kafka, Member{ID: member.ID, Host: member.ClientHost})
 	}
-	// Of several subscribers, the one that starts earliest counts.
-	subscribe := func(topics []string, start message.Offset) {
-		for _, topic := range topics {
-			if other, known := m.Topics[topic]; !known || start > other {
-				m.Topics[topic] = start
-			}
-		}
-	}
-	for _, c := range d.Consumers {
-		if c.FromEnd {
-			subscribe(c.Topics, group.StartAtEndIfTrimmed)
-		} else {
-			subscribe(c.Topics, group.StartAtBeginning)
-		}
-	}
-	if d.Share && startsAtLatest(s.env.Image(), name) {
-		subscribe(host.MemberTopics(name), group.StartAtEnd)
-	} else {
-		subscribe(host.MemberTopics(name), group.StartAtBeginning) // consumers do not report their reset policy
-	}
 	return m, nil
-}
-
-func startsAtLatest(img *image.Image, shareGroup string) bool {
-	g, ok := img.Group(shareGroup)
-	if !ok {
-		return true
-	}
-	reset, _ := controller.ParseOffsetReset(g.Configs[controller.ShareReset]) // validated when it was set
-	return !reset.Earliest && reset.Ago == 0
 }
 
 // Coordinated returns the positions of a group that this node coordinates, in order of queues. They cover every

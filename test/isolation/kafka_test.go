@@ -14,6 +14,7 @@ import (
 	"github.com/duolog/duolog/internal/testing/bubble"
 	"github.com/duolog/duolog/internal/testing/must"
 	"github.com/duolog/duolog/kraft/controller"
+	extension "github.com/duolog/duolog/protocol/kafka"
 	"github.com/duolog/duolog/rocketcore/message"
 )
 
@@ -69,6 +70,7 @@ func kafkaEntries() []entry {
 		}).changing(),
 		plain(kmsg.OffsetFetch, denied, topic|group),
 		kafka(filtered, 0, func(_ *target, r *kmsg.OffsetFetchRequest) { r.Topics, r.Groups[0].Topics = nil, nil }, 2),
+		groupReport(classicGroup), groupReport(consumerGroup), groupReport(shareGroup),
 		plain(kmsg.OffsetDelete, denied, topic|group).changing(),
 		plain(kmsg.DeleteGroups, denied, group).changing(),
 		plain(kmsg.ListGroups, filtered, 0).exempt(),
@@ -249,6 +251,14 @@ func join(t *target, r *kmsg.JoinGroupRequest) {
 
 func subscribe(_ *target, r *kmsg.ConsumerGroupHeartbeatRequest) {
 	r.MemberID, r.RebalanceTimeoutMillis, r.Topics = member, 60_000, r.Topics[:0]
+}
+
+// groupReport asks for the description that duolog's tools use.
+func groupReport(name string) entry {
+	return kafka(filtered, 0, func(_ *target, r *kmsg.OffsetFetchRequest) {
+		r.Groups[0].Group, r.Groups[0].Topics = name, nil
+		_ = extension.SetExtension(&r.UnknownTags, extension.LagQuery{Describe: true, Lag: true}) // always encodes
+	}, 8)
 }
 
 // shareAcknowledge acquires a record in a new share session before each request.

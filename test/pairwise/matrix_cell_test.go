@@ -88,10 +88,14 @@ func (c *cell) user() string {
 // active reports whether the consumer keeps consuming during the action.
 func (c *cell) active() bool { return c.state == running || c.state == oldVersion }
 
-func (c *cell) run(bed *testbed) {
+func (c *cell) prepare(bed *testbed) {
 	c.bed, c.began, c.node = bed, time.Now(), bed.nodes[c.random.IntN(len(bed.nodes))]
 	c.ledger, c.errorsSeen = newLedger(c.kind.ordered), map[string]bool{}
 	c.pauseConsumer = func() {}
+}
+
+func (c *cell) run(bed *testbed) {
+	c.prepare(bed)
 	defer c.cleanUp()
 	bubble.Sleep(time.Duration(c.random.IntN(5000)) * time.Millisecond)
 	c.setUp()

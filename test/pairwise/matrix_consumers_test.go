@@ -46,7 +46,6 @@ type consumerKind struct {
 	localOffsets     bool // stores its own offsets, so the node cannot decide where it starts
 	pausable         bool // pausing must not be rejected
 	resetsWhenActive bool // a reset must not be rejected because of members
-	hiddenMembers    bool // the group tools do not show its members
 	deliveryLimit    int  // a message becomes a dead letter after this many deliveries; 0 if no cell reaches the limit
 }
 
@@ -111,8 +110,9 @@ var consumerKinds = []consumerKind{
 		resource: sessionResource, lacks: sessionLacks, ordered: true, orderedByName: true, followsName: true,
 	},
 	{
-		name: "mqtt-shared", start: startMQTT, producer: newMQTTProducer, resource: sharedResource,
-		followsName: true, hiddenMembers: true, resetsWhenActive: true, deliveryLimit: 32,
+		name: "mqtt-shared", covers: []string{"group mqtt"}, start: startMQTT, producer: newMQTTProducer,
+		resource: sharedResource, groupType: "mqtt",
+		followsName: true, pausable: true, resetsWhenActive: true, deliveryLimit: 32,
 	},
 	{
 		name: "mirror-kafka", covers: []string{"mirror kafka"}, start: startMirror("kafka"), producer: newKafkaProducer,

@@ -37,7 +37,7 @@ type groupFigures struct {
 // checkFigures compares a group's figures with the state of its consumer.
 func (c *cell) checkFigures(got groupFigures) {
 	want := got
-	if c.active() && !c.kind.hiddenMembers {
+	if c.active() {
 		want.Type, want.Members = c.kind.groupType, 1
 	}
 	if c.state == stopped {
@@ -231,9 +231,6 @@ func deleteGroup(c *cell) {
 		}
 		if c.mayBeUnknown() {
 			reasons = append(reasons, "not found")
-		}
-		if c.kind.resource == sharedResource {
-			reasons = []string{"shared subscription"}
 		}
 		if !c.try(c.node, "DELETE /group?group=$group", reasons...) {
 			return

@@ -32,7 +32,8 @@ func (d *doctor) checkLag(ctx context.Context, c *admin.Client) {
 		if lag > behind {
 			behind, worst = lag, g.Name
 		}
-		if lag > 0 && len(described.Members) == 0 {
+		abandoned := len(described.Members) == 0 && !described.Incomplete
+		if lag > 0 && abandoned {
 			d.note(Warning, "group "+g.Name,
 				"start its consumers, or delete it: duolog group delete "+shell.Operands(g.Name),
 				"%s behind, with no members", text.Count(int(lag), "record"))

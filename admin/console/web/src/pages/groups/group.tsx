@@ -93,7 +93,7 @@ function Totals({ details }: { details: Group }) {
 }
 
 function GroupActions(details: Group) {
-  const { group, paused, kind } = details
+  const { group, paused, pausable } = details
   const params = { query: { group } }
   return (
     <>
@@ -111,11 +111,11 @@ function GroupActions(details: Group) {
           run={() => call(api.POST('/group/resume', { params }))}
         />
       )}
-      {!paused && kind === '' && can('alterConfigs', details) && (
+      {!paused && pausable && can('alterConfigs', details) && (
         <ActionButton
           label={t('Pause')}
           title={t('Pause {name}', { name: group })}
-          hint={t('RocketMQ consumers will receive no messages until the group is resumed.')}
+          hint={t('Consumers will receive no messages until the group is resumed.')}
           command={cli('group pause', [group])}
           run={() => call(api.POST('/group/pause', { params }))}
         />

@@ -49,7 +49,7 @@ export function Members(group: Group) {
         actions={(member) => (
           <DialogButton label={t('Running info')}>
             <Dialog kind="drawer" title={member.client}>
-              {group.kind === '' ? <RunningInfo group={group.group} client={member.client} /> : <KafkaMember {...member} />}
+              {group.runningInfo ? <RunningInfo group={group.group} client={member.client} /> : <MemberDetails {...member} />}
             </Dialog>
           </DialogButton>
         )}
@@ -58,8 +58,8 @@ export function Members(group: Group) {
   )
 }
 
-/** Kafka has no request to a consumer, so this is the coordinator's view. */
-function KafkaMember(member: Member) {
+/** The coordinator's view of a member that does not report its own state. */
+function MemberDetails(member: Member) {
   return (
     <Details
       entries={[

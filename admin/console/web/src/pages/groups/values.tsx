@@ -12,6 +12,7 @@ export function GroupType({ type }: Pick<Schema['GroupRow'], 'type'>) {
     share: ['kafka', t('Kafka share')],
     rocketmq: ['rocketmq', 'RocketMQ'],
     pop: ['rocketmq', 'RocketMQ POP'],
+    mqtt: ['accent', 'MQTT'],
     offsets: ['neutral', t('Offsets only')],
   }
   const [tone, label] = types[type]
