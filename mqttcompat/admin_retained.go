@@ -40,7 +40,8 @@ func (f *Front) Retained(
 		if p.More && p.Last == after {
 			return none, fault.New(fault.Busy, "a shard is busy with other scans of retained messages; try again")
 		}
-		if p.More && (next == "" || p.Last < next) {
+		endsFirst := next == "" || p.Last < next // the merged page is complete only up to there
+		if p.More && endsFirst {
 			next = p.Last
 		}
 		for i := range p.Messages {

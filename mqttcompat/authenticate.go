@@ -49,6 +49,8 @@ func (s *session) authenticate(p *mqtt.Connect, ack *mqtt.ConnAck) (err error) {
 	var user string
 	var expires time.Time
 	s.auth.method = p.Properties.AuthMethod
+	// On an open listener, the name of an existing user still needs its password.
+	namesUser := p.Username != nil && sasl.Users(s.front.credential).Has(*p.Username)
 	switch {
 	case s.auth.method != "":
 		ack.Properties.AuthMethod = s.auth.method
@@ -56,7 +58,7 @@ func (s *session) authenticate(p *mqtt.Connect, ack *mqtt.ConnAck) (err error) {
 	case required && p.Password == nil:
 		return mqtt.Errorf(mqtt.NotAuthorized, "listener %s requires a user name and password, or a token",
 			s.caller.Listener)
-	case required || p.Username != nil && sasl.Users(s.front.credential).Has(*p.Username):
+	case required || namesUser:
 		user, expires, err = s.checkPassword(p)
 	}
 	if err != nil {
@@ -78,7 +80,8 @@ func (s *session) authenticate(p *mqtt.Connect, ack *mqtt.ConnAck) (err error) {
 func (s *session) checkPassword(p *mqtt.Connect) (user string, expires time.Time, err error) {
 	l := s.login()
 	isJWT := bytes.HasPrefix(p.Password, []byte("eyJ")) && bytes.Count(p.Password, []byte(".")) == 2
-	if slices.Contains(l.Mechanisms, sasl.OAuthBearer) && (len(l.Mechanisms) == 1 || isJWT) {
+	meantAsToken := len(l.Mechanisms) == 1 || isJWT
+	if slices.Contains(l.Mechanisms, sasl.OAuthBearer) && meantAsToken {
 		user, expires, err = l.Tokens.User(string(p.Password))
 		return user, expires, s.authFailure(err)
 	}
@@ -155,10 +158,10 @@ func (s *session) exchangeAuth(data []byte) (user string, expires time.Time, fin
 		packet, frame, readErr := s.read()
 		frame.Release()
 		p, ok := packet.(*mqtt.Notice)
-		switch err = readErr; {
-		case err != nil:
-		case !ok || p.Kind != mqtt.TypeAuth || p.Reason != mqtt.ContinueAuthentication ||
-			p.Properties.AuthMethod != s.auth.method:
+		switch {
+		case readErr != nil:
+			err = readErr
+		case !ok || !s.auth.isContinuedBy(p):
 			err = protocolError("expected an AUTH that continues the authentication")
 		default:
 			data = p.Properties.AuthData
@@ -196,11 +199,17 @@ func (s *session) reauthenticate(p *mqtt.Notice) (err error) {
 	return nil
 }
 
+func (a *authentication) isContinuedBy(p *mqtt.Notice) bool {
+	return p.Kind == mqtt.TypeAuth && p.Reason == mqtt.ContinueAuthentication && p.Properties.AuthMethod == a.method
+}
+
 // expireAt limits the connection to a token's expiry, if that is not zero, and to connections.max.reauth.ms.
 func (s *session) expireAt(token time.Time) {
 	s.auth.stopTimer()
 	limit := s.login().Session
-	if left := max(time.Until(token), time.Millisecond); !token.IsZero() && (limit <= 0 || left < limit) {
+	left := max(time.Until(token), time.Millisecond)
+	tokenExpiresFirst := limit <= 0 || left < limit
+	if !token.IsZero() && tokenExpiresFirst {
 		limit = left
 	}
 	if limit > 0 {

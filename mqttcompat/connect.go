@@ -56,7 +56,7 @@ func (s *session) connect() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.owner = stored.Sessions[0].Owner
-	s.resumed = s.owner.ID != s.owner.Epoch
+	s.resumed = s.owner.ID != s.owner.Epoch // the id is the epoch of the session's first connection
 	if err := s.load(stored.Stored); err != nil {
 		s.durable = false // keep the stored state
 		return err
@@ -65,7 +65,7 @@ func (s *session) connect() error {
 	s.send(ack, nil)
 	if len(s.subs)+len(s.inFlight) == 0 {
 		s.restored, s.paused = true, false
-		<-s.turn
+		s.releaseFirstTurn()
 		return nil
 	}
 	s.front.cluster.Go(func(context.Context) {
@@ -73,7 +73,7 @@ func (s *session) connect() error {
 			s.Close(err)
 			return
 		}
-		<-s.turn
+		s.releaseFirstTurn()
 	})
 	return nil
 }
@@ -135,7 +135,8 @@ func (s *session) negotiate(p *mqtt.Connect, ack *mqtt.ConnAck) *cluster.Session
 	keepAlive, expiry := time.Duration(p.KeepAlive)*time.Second, time.Duration(0)
 	if s.version == mqtt.V5 {
 		s.inbox.limit = o.ReceiveMaximum
-		if o.MaxKeepAlive > 0 && (keepAlive == 0 || keepAlive > o.MaxKeepAlive) {
+		tooLong := keepAlive == 0 || keepAlive > o.MaxKeepAlive // 0 disables the keep-alive
+		if o.MaxKeepAlive > 0 && tooLong {
 			keepAlive, granted.ServerKeepAlive = o.MaxKeepAlive, new(uint16(o.MaxKeepAlive/time.Second))
 		}
 	}

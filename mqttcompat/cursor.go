@@ -68,7 +68,12 @@ func (c *cursor) scanned(sc *scan) {
 // resume restarts the stopped cursors, if the session can take more messages. Retained messages come first, so that an
 // old value never follows a newer one.
 func (s *session) resume() {
-	if !s.stopped || s.paused || s.closed || !s.hasRoom(2) || s.continueRetained() {
+	// Waiting for half of the queue keeps a slow client from starting a scan for every message.
+	ready := s.stopped && !s.paused && !s.closed && s.hasRoom(2)
+	if !ready {
+		return
+	}
+	if retainedFirst := s.continueRetained(); retainedFirst {
 		return
 	}
 	s.stopped = false
@@ -85,27 +90,42 @@ func (s *session) resume() {
 	}
 }
 
+// follows reports whether the cursor takes its records from a feed's scan or, if sc is nil, from the feed itself.
+func (c *cursor) follows(from *feed, sc *scan) bool {
+	return c.feed == from && c.scan == sc && (sc != nil || c.live)
+}
+
+// wants reports whether a subscription receives a message that matches its filter.
+func (sub *subscription) wants(m *publication) bool {
+	start, _ := sub.Starts.Of(m.Queue)
+	ownMessage := sub.NoLocal && m.client == sub.session.id
+	return !sub.removed && m.Offset >= start && !ownMessage
+}
+
 // offer queues a message for the matching subscriptions, or stops the cursor before it if the queue is full.
 func (s *session) offer(from *feed, m *publication, targets []target) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c, sc := s.cursors[m.Queue], targets[0].scan
-	if c == nil || c.feed != from || c.scan != sc || sc == nil && !c.live || m.Offset < c.next {
+	if c == nil || !c.follows(from, sc) || m.Offset < c.next {
 		return
 	}
 	d, wanted := outgoing{publication: m}, false
 	for _, t := range targets {
 		sub := t.sub
-		if start, _ := sub.Starts.Of(m.Queue); sub.removed || m.Offset < start || sub.NoLocal && m.client == s.id {
+		if !sub.wants(m) {
 			continue
 		}
 		wanted = true
 		d.QoS = max(d.QoS, min(sub.QoS, m.qos))
-		d.Retain = d.Retain || sub.RetainAsPublished && m.retain
+		if sub.RetainAsPublished && m.retain {
+			d.Retain = true
+		}
 		d.addID(sub)
 	}
+	missedOffline := d.QoS == 0 && m.Offset < c.offline
 	switch {
-	case !wanted || d.QoS == 0 && m.Offset < c.offline:
+	case !wanted || missedOffline:
 	case !s.hasRoom(1):
 		c.stop()
 		c.next = m.Offset

@@ -17,7 +17,8 @@ import (
 	"github.com/duolog/duolog/service/topics"
 )
 
-// layout is the mapping with the partitions of its topics. It is immutable, and is replaced only if either changes.
+// layout is the mapping with the partitions of its topics. It is immutable, and is replaced only if either changes,
+// so sessions compare layouts by pointer.
 type layout struct {
 	mapping rules.Mapping
 	topics  map[string]topicLayout // those that exist
@@ -26,6 +27,10 @@ type layout struct {
 type topicLayout struct {
 	id         message.TopicID
 	partitions int32
+}
+
+func (l *layout) equal(other *layout) bool {
+	return slices.Equal(l.mapping, other.mapping) && maps.Equal(l.topics, other.topics)
 }
 
 // partitions returns the partitions of topics.
@@ -74,7 +79,7 @@ func (f *Front) layout() *layout {
 			l.topics[t.Name] = topicLayout{message.TopicID(t.ID), int32(len(t.Queues))}
 		}
 	}
-	if c.current == nil || !slices.Equal(l.mapping, c.current.mapping) || !maps.Equal(l.topics, c.current.topics) {
+	if c.current == nil || !l.equal(c.current) {
 		c.current = l
 	}
 	c.img, c.options = img, o

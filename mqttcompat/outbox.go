@@ -41,7 +41,19 @@ func (d *outgoing) addID(sub *subscription) {
 	}
 }
 
-// outbox holds the packets and messages that a session has yet to send, or that await acknowledgement.
+// expects reports whether a client may send an acknowledgement of this type for the delivery.
+func (d *outgoing) expects(kind mqtt.Type) bool {
+	switch kind {
+	case mqtt.TypePubAck:
+		return d.QoS == 1
+	case mqtt.TypePubComp:
+		return d.QoS == 2 && d.Released
+	}
+	return d.QoS == 2
+}
+
+// outbox holds the packets and messages that a session has yet to send, or that await acknowledgement. A
+// publication counts in bytes from enqueue until settle, which every message must reach. The session's lock guards it.
 type outbox struct {
 	control   []byte // encoded packets other than PUBLISH and PUBREL
 	queue     []*outgoing
@@ -66,8 +78,11 @@ const (
 // hasRoom reports whether the session uses less than the given fraction of its limit.
 func (s *session) hasRoom(divisor int64) bool {
 	o := s.front.options()
-	return s.bytes*divisor < reservedBytes ||
-		s.bytes*divisor < o.MaxQueuedBytes && s.front.queuedBytes.Load() < o.NodeQueuedBytes
+	used := s.bytes * divisor
+	if used < reservedBytes {
+		return true
+	}
+	return used < o.MaxQueuedBytes && s.front.queuedBytes.Load() < o.NodeQueuedBytes
 }
 
 func (s *session) account(m *publication, sign int) {
@@ -180,7 +195,9 @@ func (s *session) appendQueued(b []byte, waiting bool) []byte {
 	now := s.front.nowMs()
 	for len(s.queue) > 0 && len(b) < fillBytes {
 		d := s.queue[0]
-		if d.QoS == 0 && waiting || d.QoS > 0 && len(s.inFlight) >= s.window {
+		wouldOvertake := d.QoS == 0 && waiting // it cannot wait among the in-flight messages
+		windowFull := d.QoS > 0 && len(s.inFlight) >= s.window
+		if wouldOvertake || windowFull {
 			break
 		}
 		dropped := s.checkDelivery(d)
@@ -258,6 +275,8 @@ func (s *session) mayRead(topic string) bool {
 	return s.front.svc.Guard.Allows(&s.caller, access.OnTopic(image.Read, route.Resource{Name: topic}))
 }
 
+// nearLimit reports whether a PUBLISH may exceed the client's packet size. Such a packet gets no alias, because
+// checkDelivery has measured it without one.
 func (s *session) nearLimit(d *outgoing) bool {
 	return d.publication.approxBytes+5*len(d.SubIDs) > s.maxPacket
 }
@@ -319,7 +338,7 @@ func (s *session) acknowledge(p *mqtt.Ack) error {
 		return nil
 	}
 	d := s.inFlight[i]
-	if (p.Kind == mqtt.TypePubAck) != (d.QoS == 1) || p.Kind == mqtt.TypePubComp && !d.Released {
+	if !d.expects(p.Kind) {
 		return protocolError("unexpected %v for packet identifier %d", p.Kind, p.ID)
 	}
 	s.settle(d, leaseAccepted)

@@ -99,7 +99,8 @@ func hashOf(offsets cluster.Positions) (sum uint64) {
 
 func (s *session) startSave() {
 	v := &s.saves
-	if v.requested <= v.started || v.started > v.committed || s.closed {
+	due, inProgress := v.requested > v.started, v.started > v.committed
+	if !due || inProgress || s.closed {
 		return
 	}
 	update := &cluster.Update{}
@@ -129,7 +130,8 @@ func (s *session) saved(r *cluster.Result) {
 func (s *session) save() error {
 	s.mu.Lock()
 	number := s.requestSave()
-	for s.startSave(); s.saves.committed < number; s.mu.Lock() {
+	s.startSave()
+	for s.saves.committed < number {
 		done := s.saves.done.Next()
 		s.mu.Unlock()
 		select {
@@ -137,6 +139,7 @@ func (s *session) save() error {
 		case <-s.ctx.Done():
 			return context.Cause(s.ctx)
 		}
+		s.mu.Lock()
 	}
 	s.mu.Unlock()
 	return nil
@@ -149,7 +152,8 @@ func (s *session) offsets() cluster.Positions {
 		next[q] = c.position()
 	}
 	for _, d := range s.queue {
-		if at, ok := next[d.Queue]; ok && d.retained == nil && d.lease == nil && d.Offset < at {
+		fromCursor := d.retained == nil && d.lease == nil
+		if at, ok := next[d.Queue]; ok && fromCursor && d.Offset < at {
 			next[d.Queue] = d.Offset
 		}
 	}
@@ -177,7 +181,8 @@ func (s *session) snapshot(u *cluster.Update) {
 	s.saves.offsets = hashOf(p.Offsets)
 	u.Progress, _ = json.Marshal(&p) // all fields can be encoded
 	// The final update repeats the subscriptions of a save that may have failed.
-	if s.saves.subscriptions || s.closed && s.saves.started > s.saves.committed {
+	interruptedSave := s.closed && s.saves.started > s.saves.committed
+	if s.saves.subscriptions || interruptedSave {
 		u.Subscriptions, _ = json.Marshal(s.storedSubscriptions(p.Offsets))
 		s.saves.subscriptions = false
 	}

@@ -26,7 +26,10 @@ type session struct {
 	ctx    context.Context // ends with the connection; its cause is the reason
 	cancel context.CancelCauseFunc
 	ended  chan struct{} // closed when the end of the connection is stored
-	// turn serializes the changes of subscriptions and cursors that wait for a shard.
+	// turn is a lock, held while the channel is full. It serializes the changes of subscriptions and cursors that wait
+	// for a shard, during which mu is released, and is taken before mu. Serve takes it for the new session, and
+	// releaseFirstTurn gives it up once the session is restored. If that fails it is never released: waiters also
+	// select on ctx.
 	turn chan struct{}
 
 	// Constant after CONNECT.
@@ -82,7 +85,7 @@ func (f *Front) Serve(c *wire.Conn) error {
 	}
 	s.ctx, s.cancel = context.WithCancelCause(c.RequestContext())
 	s.fillFunc = s.fill
-	s.turn <- struct{}{} // until the session is restored
+	s.turn <- struct{}{} // see releaseFirstTurn
 	defer s.end()
 	if err := s.connect(); err != nil {
 		return s.refuse(err)
@@ -168,7 +171,10 @@ func (s *session) reply(p mqtt.Packet, props *mqtt.Properties) {
 	s.send(p, props)
 }
 
-// exclusively runs a change of the subscriptions or cursors.
+// releaseFirstTurn releases the turn that Serve took, so that SUBSCRIBE and refresh may change the restored session.
+func (s *session) releaseFirstTurn() { <-s.turn }
+
+// exclusively runs a change of the subscriptions or cursors while it holds the turn. The caller must not hold mu.
 func (s *session) exclusively(change func() error) error {
 	select {
 	case s.turn <- struct{}{}:
@@ -218,8 +224,9 @@ func (s *session) Close(reason error) {
 // causeOf returns the reason to send for the error that ended the connection, or nil if the client cannot receive one.
 func (s *session) causeOf(err error) *mqtt.Error {
 	_, network := errors.AsType[*net.OpError](err)
-	if network || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, io.ErrClosedPipe) || errors.Is(err, wire.ErrWrongProtocol) || s.conn.Context().Err() != nil {
+	clientGone := network || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, io.ErrClosedPipe)
+	if clientGone || errors.Is(err, wire.ErrWrongProtocol) || s.conn.Context().Err() != nil {
 		return nil
 	}
 	s.cancel(err) // an earlier cause wins
@@ -270,8 +277,9 @@ func (s *session) end() {
 			groups = append(groups, sub)
 		}
 	}
-	if s.durable && (update.Expiry == nil || *update.Expiry > 0) {
-		groups = nil
+	outlastsConnection := s.durable && (update.Expiry == nil || *update.Expiry > 0)
+	if outlastsConnection {
+		groups = nil // the session stays in its shared subscriptions
 	}
 	for _, c := range s.cursors {
 		c.release()

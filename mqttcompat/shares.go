@@ -22,7 +22,7 @@ import (
 type share struct {
 	front        *Front
 	name, filter string
-	turn         atomic.Uint32
+	turn         atomic.Uint32    // selects the next member
 	changed      notify.Broadcast // a member has joined, left or settled a message
 
 	// Guarded by Front.mu.
@@ -49,7 +49,8 @@ func (f *Front) joinShare(sub *subscription, l *layout) {
 	sub.share, g.members[sub] = g, struct{}{}
 	for _, q := range l.partitions(sub.Topics) {
 		if g.pumps[q] == nil {
-			p := &pump{share: g, queue: q, topic: l.topicOf(q), holder: rand.Uint64() | 1, wake: notify.NewSignal()}
+			p := &pump{share: g, queue: q, topic: l.topicOf(q), wake: notify.NewSignal()}
+			p.holder = rand.Uint64() | 1 // never 0
 			g.pumps[q] = p
 			f.cluster.Go(p.acquire)
 			f.cluster.Go(p.settle)
@@ -237,7 +238,8 @@ func (p *pump) deal(leased *cluster.Records, members []*subscription) {
 				rejections++
 			}
 		}
-		if !named || rejections > 0 && rejections == len(members) {
+		allRejected := rejections > 0 && rejections == len(members)
+		if !named || allRejected {
 			outcome = leaseReleased
 		}
 		if !taken {
@@ -293,9 +295,20 @@ func (p *pump) settle(ctx context.Context) {
 		deadline := time.Now().Add(cluster.LeaseTime)
 		for some := range slices.Chunk(items, 4*maxAcquired) {
 			settlement := &cluster.Settlement{Group: p.name, Queue: p.queue, Items: some, Interrupted: interrupted}
-			for p.front.cluster.Settle(ctx, settlement) != nil && time.Now().Before(deadline) &&
-				cluster.Sleep(ctx, shareRetry) {
-			}
+			p.store(ctx, settlement, deadline)
+		}
+	}
+}
+
+// store retries a settlement until the deadline, when its leases have expired.
+func (p *pump) store(ctx context.Context, s *cluster.Settlement, deadline time.Time) {
+	for {
+		err := p.front.cluster.Settle(ctx, s)
+		if err == nil || !time.Now().Before(deadline) {
+			return
+		}
+		if !cluster.Sleep(ctx, shareRetry) {
+			return
 		}
 	}
 }

@@ -169,7 +169,8 @@ func (s *session) checkSubscribe(p *mqtt.Subscribe) (*subscribing, error) {
 		isNew := s.subs[sub.Filter] == nil && earlier == nil
 		err := s.checkSubscription(sub)
 		limit := s.front.options().MaxSubscriptions
-		if err == nil && isNew && (count >= limit || bytes+len(sub.Filter) > maxFiltersBytes) {
+		full := count >= limit || bytes+len(sub.Filter) > maxFiltersBytes
+		if err == nil && isNew && full {
 			err = mqtt.Errorf(mqtt.QuotaExceeded, "a session can have %d subscriptions (mqtt.max.subscriptions) with "+
 				"%d bytes of filters", limit, maxFiltersBytes)
 		}
@@ -196,8 +197,7 @@ func (s *session) checkSubscribe(p *mqtt.Subscribe) (*subscribing, error) {
 			count, bytes = count+1, bytes+len(sub.Filter)
 		}
 		added[sub.Filter], request.added = sub, append(request.added, sub)
-		if !sub.shared() && (given.RetainHandling == mqtt.SendRetained ||
-			given.RetainHandling == mqtt.SendRetainedIfNew && isNew) {
+		if !sub.shared() && wantsRetained(&given, isNew) {
 			request.retained = append(request.retained, sub)
 		}
 	}
@@ -206,6 +206,13 @@ func (s *session) checkSubscribe(p *mqtt.Subscribe) (*subscribing, error) {
 		c.stop()
 	}
 	return request, nil
+}
+
+func wantsRetained(given *mqtt.Subscription, isNew bool) bool {
+	if given.RetainHandling == mqtt.SendRetainedIfNew {
+		return isNew
+	}
+	return given.RetainHandling == mqtt.SendRetained
 }
 
 // checkSubscription validates and authorizes a subscription, and sets its topics. It is granted if the client may

@@ -25,6 +25,8 @@ type trieNode[V comparable] struct {
 	values   map[V]struct{}
 }
 
+func (n *trieNode[V]) unused() bool { return n.children == 0 && len(n.values) == 0 }
+
 // node returns the node of a filter, or nil if it does not exist and create is false.
 func (t *trie[V]) node(filter string, create bool) *trieNode[V] {
 	if mqtt.LiteralPrefix(filter) == filter {
@@ -71,7 +73,7 @@ func (t *trie[V]) remove(filter string, v V) {
 		return
 	}
 	delete(n.values, v)
-	for n != nil && n != &t.root && n.children == 0 && len(n.values) == 0 {
+	for n != nil && n != &t.root && n.unused() {
 		delete(t.edges, n.edge)
 		n = n.edge.from
 		if n != nil {
@@ -105,7 +107,7 @@ func (t *trie[V]) match(name string, m *matches[V]) {
 	}
 }
 
-// descend matches the remaining levels of a name below n.
+// descend matches the remaining levels of a name below n. wildcards is false for a first level that begins with $.
 func (t *trie[V]) descend(n *trieNode[V], rest string, wildcards bool, m *matches[V]) {
 	level, rest, more := strings.Cut(rest, "/")
 	next := [2]*trieNode[V]{t.child(n, level, false)}
@@ -118,7 +120,7 @@ func (t *trie[V]) descend(n *trieNode[V], rest string, wildcards bool, m *matche
 		case c == nil:
 		case !more:
 			m.collect(c)
-			m.collect(t.child(c, "#", false))
+			m.collect(t.child(c, "#", false)) // a/# also matches a
 		case c.children > 0:
 			t.descend(c, rest, true, m)
 		}
