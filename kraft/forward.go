@@ -77,11 +77,11 @@ var errNotStored = errors.New("the command was not stored")
 var errRepeat = errors.New("the command must be sent again")
 
 // isRepeatable reports whether a command is sent again if it may have been lost. Otherwise the proposer waits for its
-// result, for a new leader or for its deadline. A starting node proposes these commands without a deadline, and a
-// second copy of them changes nothing.
+// result, for a new leader or for its deadline. These commands are proposed without a deadline, at startup or after an
+// upgrade, and a second copy of them changes nothing.
 func isRepeatable(cmd controller.Command) bool {
 	switch cmd.(type) {
-	case *controller.Bootstrap, *controller.RegisterNode, *controller.FenceNode:
+	case *controller.Bootstrap, *controller.RegisterNode, *controller.FenceNode, *controller.MarkRocketMQ:
 		return true
 	}
 	return false
