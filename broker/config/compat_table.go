@@ -295,7 +295,7 @@ var compatTable = []CompatSection{
 	{"RocketMQ", []CompatSetting{{
 		Names:  "aclEnable authorizationEnabled",
 		Unless: aclsOffOrConfigured, Action: CompatReject,
-		Doc: "Authorization is shared by both protocols. Set authorizer.class.name=" + standardAuthorizer +
+		Doc: "Authorization is shared by all protocols. Set authorizer.class.name=" + standardAuthorizer +
 			", and set authenticationEnabled=true so that clients authenticate.",
 	}, {
 		Names:  "migrateAuthFromV1Enabled",

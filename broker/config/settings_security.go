@@ -5,7 +5,7 @@ import "time"
 var authorizationSection = Section{"Authorization", []Setting{{
 	Name: "authorizer.class.name", Static: true, field: authorizerField,
 	Doc: "Set to " + standardAuthorizer +
-		" to enforce ACLs (duolog acl) for clients of both protocols. If empty, all clients have full access. " +
+		" to enforce ACLs (duolog acl) for clients of all protocols. If empty, all clients have full access. " +
 		"It must be the same on all nodes.",
 }, {
 	Name: "super.users", Static: true, field: text(func(o *Options) *string {

@@ -19,7 +19,7 @@ func newACL() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "acl",
 		Short: "Add, list, remove, explain and import ACLs",
-		Long: `Add, list, remove, explain and import ACLs. They apply to clients of both protocols.
+		Long: `Add, list, remove, explain and import ACLs. They apply to clients of all protocols.
 
 USER is a user name, or * for all users. ACTION is read, write, create, delete, alter, describe, describeconfigs,
 alterconfigs, idempotentwrite, clusteraction or all; separate several with commas. RESOURCE is topic:NAME, group:NAME,

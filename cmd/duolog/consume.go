@@ -38,7 +38,7 @@ func newConsume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC",
 		Short: "Read a topic for a script: values, a format string or JSON",
-		Long: `Read committed messages of either protocol, in order within each partition, and print each value on a
+		Long: `Read committed messages of any protocol, in order within each partition, and print each value on a
 line. Reading starts at the beginning unless --offset or --since is given, and continues until an end condition is
 reached or the command is interrupted. With --group, it shares the partitions with the group's other members, resumes
 at the committed offsets, and commits the messages that it has printed.

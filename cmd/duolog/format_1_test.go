@@ -97,7 +97,7 @@ func awaitKey(t *testing.T, address, topic, key string) {
 	}
 }
 
-// contents dumps the data that clients of both protocols read from a node, except late-2, which may not have been
+// contents dumps the data that clients of all protocols read from a node, except late-2, which may not have been
 // delivered yet.
 func contents(t *testing.T, kafka, rocketMQ string) string {
 	t.Helper()

@@ -51,7 +51,7 @@ func newGet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get [TOPIC]",
 		Short: "Show messages by key, id, offset or time",
-		Long: "Show messages of either protocol, newest first. --key finds RocketMQ messages by one of their KEYS " +
+		Long: "Show messages of any protocol, newest first. --key finds RocketMQ messages by one of their KEYS " +
 			"or their unique id,\nand Kafka records by their key or a KEYS header. --id takes a unique id, or an " +
 			"offset message id, which needs no topic.\nExit status 1 means that no message was found.",
 		Example: "  duolog get orders --key order-42\n  duolog get orders --id 7F0000010A2B18B4AAC2\n  duolog get " +

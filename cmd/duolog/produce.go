@@ -54,7 +54,7 @@ func newProduce() *cobra.Command {
 		Use:   "produce TOPIC [MESSAGE…]",
 		Short: "Send messages to a topic, from arguments, files or standard input",
 		Long: `Send messages to a topic. Without MESSAGE arguments or --file, each line of standard input is a message.
-Clients of both protocols can consume them.
+Clients of all protocols can consume them.
 
 Messages are sent in batches, and retried across leader changes without duplicates. The command prints the location of
 each message, or only the total when it reads a pipe or file and prints to a terminal. After an error it reports how

@@ -114,7 +114,7 @@ func TestConfigExplainWithoutNode(t *testing.T) {
 }
 
 // TestAdvertisedListenersChange changes advertised.listeners after startup, as Testcontainers does, by command and in
-// the configuration file. Clients of both protocols must receive the new addresses.
+// the configuration file. Clients of all protocols must receive the new addresses.
 func TestAdvertisedListenersChange(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "server.properties")
 	writeFile(t, file, "listeners="+freePorts+"\n")

@@ -32,7 +32,7 @@ func newTail() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tail TOPIC",
 		Short: "Show a topic's latest messages and follow new ones",
-		Long: "Show a topic's latest messages, of either protocol, and follow new ones until interrupted. Each line " +
+		Long: "Show a topic's latest messages, of any protocol, and follow new ones until interrupted. Each line " +
 			"has\npartition@offset, the store time, the keys, the tag and the body. The command does not join a " +
 			"consumer group.\nFor scripts, use duolog consume TOPIC.",
 		Example: "  duolog tail orders\n  duolog tail orders --tag paid -n 100 --follow=false -o json\n" +

@@ -27,7 +27,7 @@ func newTrace() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trace KEY",
 		Short: "Trace a message: storage, consumption by groups, retries and dead letters",
-		Long: `Trace the messages with a key, from either protocol: where they were stored, how long they were delayed
+		Long: `Trace the messages with a key, from any protocol: where they were stored, how long they were delayed
 or awaited a transaction commit, which groups consumed them, and any retries and dead letters.
 
 KEY is one of a message's KEYS, its unique id, the key of a Kafka record, or an offset message id. RocketMQ clients
