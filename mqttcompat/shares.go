@@ -184,7 +184,7 @@ func (p *pump) acquire(ctx context.Context) {
 		p.mu.Unlock()
 		p.wake.Notify()
 	}()
-	started := false
+	started, recheck := false, true
 	for ctx.Err() == nil {
 		changed, room := p.changed.Next(), 0
 		members, needed := p.readers()
@@ -196,18 +196,19 @@ func (p *pump) acquire(ctx context.Context) {
 		}
 		// The first acquisition commits the start offset, without which a paused group would have no lag.
 		paused := started && cluster.Paused(p.front.svc.Image(), p.name)
+		recheck = recheck || paused
 		if room == 0 || paused {
 			access.Sleep(ctx, shareRetry, changed)
 			continue
 		}
 		leased, err := p.front.cluster.Acquire(ctx, &cluster.Acquisition{
-			Group: p.name, Queue: p.queue, Holder: p.holder, Records: min(room, maxAcquired),
+			Group: p.name, Queue: p.queue, Holder: p.holder, Records: min(room, maxAcquired), Recheck: recheck,
 		})
 		if err != nil {
 			cluster.Sleep(ctx, shareRetry)
 			continue
 		}
-		started = true
+		started, recheck = true, false
 		members, needed = p.readers() // they may have changed during the wait
 		p.deal(&leased, members)
 		if !needed {

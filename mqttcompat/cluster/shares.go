@@ -197,6 +197,8 @@ type Acquisition struct {
 	Queue   Queue
 	Holder  uint64
 	Records int
+	// Recheck is set when delivery starts or resumes, so that a reset or deletion just before it takes effect first.
+	Recheck bool `json:",omitempty"`
 }
 
 // Acquire leases messages for LeaseTime, and waits briefly if there are none.
@@ -224,6 +226,7 @@ func (c *Cluster) serveAcquire(ctx context.Context, from rpc.Origin, a *Acquisit
 			Queue: at, Group: a.Group, Called: route.Resource{Name: at.Topic.Name, Topic: at.Topic},
 		}},
 	}
+	m.source.Recheck = a.Recheck
 	fetch := &lease.Fetch{Consumer: m}
 	done, err := c.svc.Leases.Try(ctx, fetch)
 	if err == nil && !done {

@@ -47,6 +47,8 @@ type Source struct {
 	deadletter.Source
 	Acquired rocketcore.Acquired
 	Err      error
+	// Recheck makes the next SetStartOffsets read the committed offset, even if it was checked recently.
+	Recheck bool
 
 	begin   message.Offset // see SetStartOffsets
 	pending *rocketcore.PendingAcquisition

@@ -129,6 +129,13 @@ func TestAcquire(t *testing.T) {
 			m.accept(0)
 			m.reset(0)
 		}, 0, []message.Offset{0, 1}},
+		{"recheck finds a recent reset", func(m *member) {
+			m.acquire(0)
+			store, err := m.s.Offsets.Of(group)
+			must.OK(m.t, err)
+			must.OK(m.t, store.Set(m.t.Context(), group, map[message.Queue]int64{m.source.Queue.Queue: 1}))
+			m.source.Recheck = true
+		}, 0, []message.Offset{1, 2}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {

@@ -109,7 +109,7 @@ func (m *Manager) startPart(
 	defer g.leave()
 	stale := func(s *Source) bool {
 		_, reset := m.offsets.Resets.Pending(s.Group, s.Queue.Queue, -1)
-		return reset || now.Sub(g.checked[s.Queue.Queue]) >= checkInterval
+		return reset || s.Recheck || now.Sub(g.checked[s.Queue.Queue]) >= checkInterval
 	}
 	if g.pulledOn.Swap(false) || slices.ContainsFunc(sources, stale) {
 		begin, err := m.reconcileLeases(ctx, k.group, sources, first)
@@ -123,6 +123,7 @@ func (m *Manager) startPart(
 	}
 	for _, s := range sources {
 		s.begin = g.begin[s.Queue.Queue]
+		s.Recheck = false
 	}
 	return nil
 }
