@@ -37,7 +37,7 @@ func (c *Client) deriveGroup(ctx context.Context, name string) (d GroupDescripti
 		d.Incomplete = true
 		d.traits.Unpausable = "it is an MQTT shared subscription; disconnect its clients instead"
 	case d.Kind != "":
-		d.traits.Unpausable = "it is a group of Kafka clients, and only RocketMQ consumers can be paused; " +
+		d.traits.Unpausable = "it is a group of Kafka clients, and only RocketMQ and MQTT consumers can be paused; " +
 			"stop its consumers instead"
 	}
 	for i := range d.Members {

@@ -25,7 +25,7 @@ func (coordinated) PrepareDelete(context.Context, *State) error { return nil }
 func kafkaTraits(l *group.Listed, protocol string) Traits {
 	return Traits{
 		Type: protocol, ProtocolType: l.ProtocolType, Protocol: protocol, Label: l.ProtocolType,
-		Unpausable: "it is a group of Kafka clients, and only RocketMQ consumers can be paused; " +
+		Unpausable: "it is a group of Kafka clients, and only RocketMQ and MQTT consumers can be paused; " +
 			"stop its consumers instead",
 		AllOrNothing: protocol != Classic,
 	}
