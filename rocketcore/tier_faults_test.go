@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/duolog/duolog/internal/notify"
@@ -150,7 +151,8 @@ func TestUnreadableObjectIsError(t *testing.T) {
 		at := mustAppend(w, s, Append{Queue: q, Batch: batchWithKeys(0, keyed("k", "", "", "v"))})
 		w.offload(s)
 		ranges, _ := s.Tiers().Ranges(q)
-		r, data := ranges[0], w.bucket.Objects()[ranges[0].Object]
+		synctest.Wait() // the background check of the upload must find the object intact
+		r := ranges[0]
 		reads := func() error {
 			s.cfg.Tier.Tier.Cache.Close()
 			s.cfg.Tier.Tier.Cache = tiered.NewCache(w.options.Store, 1<<20, nil)
@@ -161,11 +163,11 @@ func TestUnreadableObjectIsError(t *testing.T) {
 		}
 		must.OK(w, reads())
 		for i := r.At; i < r.PositionsAt+int64(r.PositionBytes); i++ {
-			data[i] ^= 1
+			w.bucket.Rot(r.Object, i)
 			if err := reads(); !errors.Is(err, ErrRemote) || !errors.Is(err, tiered.ErrCorrupt) {
 				w.Fatalf("a flipped bit in byte %d: %v", i, err)
 			}
-			data[i] ^= 1
+			w.bucket.Rot(r.Object, i) // flips the bit back
 		}
 		must.OK(w, w.bucket.Delete(w.Context(), []string{r.Object}))
 		if err := reads(); !errors.Is(err, ErrRemote) || errors.Is(err, ErrOffsetOutOfRange) ||
