@@ -467,7 +467,7 @@ func (w *transactionModel) checkAborted(q message.Queue, from message.Offset, r 
 			w.outcomes[1]++
 		case len(r.Aborted) > 0:
 			w.outcomes[2]++
-			want[Aborted{x.producer, first}] = true
+			want[Aborted{Producer: x.producer, First: first}] = true
 		}
 	}
 	got := map[Aborted]bool{}

@@ -102,7 +102,7 @@ func TestMirrorKeepsOffsets(t *testing.T) {
 
 		first, _ := s.Search().MirroredEpoch(q, 0)
 		last, _ := s.Search().MirroredEpoch(q, 99)
-		if first.End != mirrorStart+50*8+51*700_000 || last != (read.EpochEnd{5, w.End(), w.End()}) {
+		if first.End != mirrorStart+50*8+51*700_000 || last != (read.EpochEnd{Epoch: 5, End: w.End(), Until: w.End()}) {
 			t.Errorf("the first epoch is %+v, the last %+v", first, last)
 		}
 

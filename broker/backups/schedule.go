@@ -68,7 +68,7 @@ func (s *scheduler) step(ctx context.Context, now time.Time) {
 			s.log.Warn("scheduled backup failed, will retry", "err", err)
 			s.retryAt = time.Now().Add(min(o.BackupInterval, backupRetry))
 		}
-		s.server.scheduled.Store(&tiering.ScheduleStatus{s.last, err})
+		s.server.scheduled.Store(&tiering.ScheduleStatus{Last: s.last, Err: err})
 		s.swept = false
 	}
 	if !enabled {
@@ -86,7 +86,7 @@ func (s *scheduler) step(ctx context.Context, now time.Time) {
 	if pruneErr := s.prune(ctx, owner, now.Add(-o.BackupRetention), resumeAfter); pruneErr != nil && ctx.Err() == nil {
 		s.log.Warn("cannot delete expired backups, will retry", "err", pruneErr)
 		if due {
-			s.server.scheduled.Store(&tiering.ScheduleStatus{s.last, cmp.Or(err, pruneErr)})
+			s.server.scheduled.Store(&tiering.ScheduleStatus{Last: s.last, Err: cmp.Or(err, pruneErr)})
 		}
 	}
 }

@@ -142,7 +142,7 @@ func samples() []Command {
 			Epochs: []EpochStart{{Epoch: 2, Start: 7}},
 		},
 		&InstallState{
-			Queue: q1, Attempt: 4, Records: []records.Record{{"key", []byte("value")}},
+			Queue: q1, Attempt: 4, Records: []records.Record{{Key: "key", Value: []byte("value")}},
 			Groups: []MovedGroup{{"g", 9, 1, 2, 3, []MovedLease{{8, Lease{Until: 5, Count: 2, Rejected: true}}}}},
 		},
 		&CopyScheduled{*scheduleOf(1)}, &CopyPrepared{*prepareOf(nil)},
