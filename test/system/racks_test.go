@@ -109,8 +109,13 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	if _, err := admin.CreateTopic(ctx, 1, 3, nil, topic); err != nil {
 		t.Fatal(err)
 	}
-	known, err := admin.Metadata(ctx, topic)
-	must.OK(t, err)
+	var known kadm.Metadata
+	eventually(ctx, t, "the preferred leader leads", func() bool { // otherwise the leader changes during the test
+		known, err = admin.Metadata(ctx, topic)
+		must.OK(t, err)
+		p := known.Topics[topic].Partitions[0]
+		return len(p.ISR) == len(nodes) && p.Leader == p.Replicas[0]
+	})
 	for i, b := range known.Brokers {
 		if b.Rack == nil || *b.Rack != rack(i) {
 			t.Errorf("Metadata has %+v, which is in %s", b, rack(i))
