@@ -149,7 +149,8 @@ func (m *Module) Check() []Finding {
 	found := checkModFile(m)
 	for _, rule := range []func(*Module, func(*File, token.Pos, string, ...any)){
 		checkImports, checkOwners, checkFileCalls, checkSleeps, checkBubbles, checkSkips, checkNames, checkComments,
-		checkLanguage, checkPlacement, checkLeaderTasks, checkRecordPrefixes, checkHeaders, checkAssignments, checkAppends,
+		checkLanguage, checkPlacement, checkLeaderTasks, checkRecordPrefixes, checkHeaders, checkAssignments,
+		checkAppends, checkMethodNames,
 	} {
 		rule(m, func(file *File, at token.Pos, format string, args ...any) {
 			found = append(found, Finding{file.Name, m.fset.Position(at).Line, fmt.Sprintf(format, args...)})

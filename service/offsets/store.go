@@ -38,7 +38,7 @@ func New(r *route.Router) *Service {
 	s := &Service{env: r.Env, router: r, flushing: make(chan struct{}, 1)}
 	s.commits.shards = map[image.ShardID]map[remoteCommit]rocketcore.CommittedOffset{}
 	s.calls = rpc.Provide(r.Calls, "offsets", s.serveOffsets)
-	s.boundsCalls = rpc.Provide(r.Calls, "queue bounds", s.serveBounds)
+	s.boundsCalls = rpc.Provide(r.Calls, "shard bounds", s.serveBounds)
 	r.Every(r.Options().SweepInterval(), func(context.Context) { s.Resets.expire(s.env.Now()) })
 	s.routes.init(r.Image())
 	r.OnSlotMoves(func(ctx context.Context) { _ = s.reroute(ctx) }) // fails only when the node stops
